@@ -73,7 +73,7 @@ func (b *balancers) handleFailure(j *job, req *record.UpstreamChange) {
 	for _, u := range req.Add {
 		if t := b.taskByID[u.Task]; t != nil {
 			b.tasks.markDeregistered(t)
-			if !j.rollout.isRollback() { // the load balancer has accepted that spec before
+			if !j.rollout.outlastsBalancer() {
 				b.rollouts.countRejected(t)
 			}
 		}

@@ -298,6 +298,7 @@ func (c *Core) reconcileDirty() {
 				c.placer.SetMaxRunning(j.siblings, j.target().class.spec.MaxRunning)
 				c.oneOffs.reconcile(j)
 				c.runs.startWaiting(j)
+				c.rollouts.recordDependencyWait(j)
 				c.runs.checkLate(j)
 			}
 			c.jobs.updatePorts(j, j.portClass())

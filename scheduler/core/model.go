@@ -93,8 +93,9 @@ type class struct {
 	volumes      []api.Volume // the persistent ones
 	rollsSecrets bool         // new versions of its secrets are deployed
 
-	preflights  [preflight.NumSystems]preflight.Check
-	isImageGone bool // by the last check of the registry
+	preflights     [preflight.NumSystems]preflight.Check
+	isImageGone    bool // by the last check of the registry
+	preemptionWait preemptionWait
 
 	artifactReason string // of the last task, which the next ones share
 }

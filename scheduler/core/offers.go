@@ -153,7 +153,9 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 	full := func(r api.Refusal) bool {
 		return slices.Contains([]string{"cpus", "memory", "disk", "free-gpus", "ports", "fixed-port", "apart"}, r.Filter)
 	}
-	if cl.preempts() && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
+	if wait := cl.preemptionWait.reasonAt(o.now); wait != "" {
+		reason.Summary += "; the " + wait
+	} else if cl.preempts() && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
 		o.placer.MayPreempt(placing, o.priority(cl.job, int32(cl.spec.Priority))) {
 		reason.Summary += "; tasks with a lower priority may be stopped for it after " +
 			formatMillis(o.preemptAfter(cl.job))

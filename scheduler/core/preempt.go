@@ -135,7 +135,7 @@ func (pr *preemption) preemptForPinned(first *task, limit int) (ended int) {
 
 // preemptFor preempts a set of tasks, which may be nil, to free capacity for t, and returns their number.
 func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
-	if set == nil {
+	if set == nil || len(set.Tasks) > 0 && !pr.couldStartOn(t, set.Agent) {
 		return 0
 	}
 	var names []string

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/preflight"
@@ -50,7 +51,7 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 		UsesVault:    len(next.spec.SecretsIn(api.StoreVault)) > 0,
 		UsesImages:   next.spec.NeedsImages(),
 		UsesBalancer: next.spec.Balancer != nil,
-		HasImages:    sv.hasImages(old, next, agent),
+		HasImages:    next.spec.NeedsImages() && sv.hasImages(old, next, agent),
 		IsRegistered: old.rec.Ready && old.mayGetRequests(),
 	}
 	problem, works := sv.runPreflights(stop, next)
@@ -59,7 +60,7 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 	}
 	if problem != "" {
 		obstacle := "its new task could not take over: " + problem
-		if !next.isImageGone {
+		if failsAtDeadline := next.isImageGone && j.rollout != nil; !failsAtDeadline {
 			j.dependencyWait = cmp.Or(j.dependencyWait, describeRefusal(old, obstacle))
 		}
 		return reconcile.Verdict{Obstacle: obstacle}
@@ -71,21 +72,21 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 }
 
 // runPreflights requests the checks that are due, and returns the first problem. Without one, results may be missing.
-func (sv *services) runPreflights(stop preflight.Stop, next *class) (problem string, allWork bool) {
+func (s *state) runPreflights(stop preflight.Stop, next *class) (problem string, allWork bool) {
 	allWork = true
 	for system := range preflight.NumSystems {
-		if !sv.cfg.Preflights || !stop.Needs(system) {
+		if !s.cfg.Preflights || !stop.Needs(system) {
 			continue
 		}
 		check := &next.preflights[system]
-		if check.Begin(sv.now) {
+		if check.Begin(s.now) {
 			deploy := DeployOf{next.job.rec.Key, next.deploy.rec.Number}
-			sv.ready.Preflights = append(sv.ready.Preflights, Preflight{deploy, system})
+			s.ready.Preflights = append(s.ready.Preflights, Preflight{deploy, system})
 		}
 		if found, works := check.Result(); !works {
 			problem = cmp.Or(problem, found)
 			allWork = false
-			sv.touchAt(next.job, check.DueAt())
+			s.touchAt(next.job, check.DueAt())
 		}
 	}
 	return problem, allWork
@@ -93,15 +94,45 @@ func (sv *services) runPreflights(stop preflight.Stop, next *class) (problem str
 
 // hasImages reports whether the agent of old's replacement is known to have all of its images.
 func (sv *services) hasImages(old *task, next *class, agent string) bool {
-	agent = cmp.Or(agent, old.rec.Agent)
-	if t := old.job.slot(old.rec.Instance).onGen(next.gen); t != nil && t != old && t.launched() {
-		agent = t.rec.Agent
+	s := old.job.slot(old.rec.Instance)
+	if t := s.onGen(next.gen); t != nil && t != old && t.launched() {
+		return sv.hasPulled(t.rec.Agent, next, s)
 	}
+	mayGoElsewhere := !old.isPinned() && !prefersSameAgents(old.class, next)
+	return !mayGoElsewhere && sv.hasPulled(cmp.Or(agent, old.rec.Agent), next, s)
+}
+
+func prefersSameAgents(a, b *class) bool {
+	return a.spec.Spread == b.spec.Spread && slices.Equal(a.spec.Prefer, b.spec.Prefer)
+}
+
+// agentWithImages returns the agent that the stop of an instance's last version has counted on for its images, or "".
+func (sv *services) agentWithImages(s *slot, next *class) string {
+	if !next.spec.NeedsImages() {
+		return ""
+	}
+	old := s.predecessor()
+	if old == nil || old.class.gen == next.gen || !prefersSameAgents(old.class, next) {
+		return ""
+	}
+	if agent := cmp.Or(old.rec.GetKeeps(), old.rec.Agent); sv.hasPulled(agent, next, s) {
+		return agent
+	}
+	return ""
+}
+
+// hasPulled reports whether the images of a class are known to have run on an agent. An instance's own tasks show that
+// also to a new leader. Once they have expired, a stop only asks the registry.
+func (sv *services) hasPulled(agent string, cl *class, s *slot) bool {
 	pulled := map[string]bool{}
-	for _, p := range old.class.spec.InImages() {
-		pulled[api.ImageDigest(*p.Image)] = agent == old.rec.Agent
+	for _, t := range slices.Concat(s.live, s.ended) {
+		if t.class != nil && t.rec.Agent == agent && t.rec.RunningAt != 0 {
+			for _, p := range t.class.spec.InImages() {
+				pulled[api.ImageDigest(*p.Image)] = true
+			}
+		}
 	}
-	for _, p := range next.spec.InImages() {
+	for _, p := range cl.spec.InImages() {
 		if digest := api.ImageDigest(*p.Image); !pulled[digest] && !sv.placer.HasRunImage(agent, digest) {
 			return false
 		}
@@ -109,10 +140,9 @@ func (sv *services) hasImages(old *task, next *class, agent string) bool {
 	return true
 }
 
-// recordDependencyWait records what checkDependencies has noted since the last call. A deploy's deadline starts over
-// when the wait ends.
+// recordDependencyWait records which other system holds a job up. A deploy's deadline starts over when the wait ends.
 func (ro *rollouts) recordDependencyWait(j *job) {
-	wait := cmp.Or(j.dependencyWait, ro.describeRollbackOutage(j))
+	wait := cmp.Or(j.dependencyWait, ro.describeRollbackOutage(j), ro.describePreemptionWait(j))
 	j.dependencyWait = ""
 	if wait == j.rec.DependencyWait {
 		return

@@ -15,8 +15,9 @@ const behindBalancer = `"ports":["http"],"balancer":{"groups":["main"],"path":"/
 // dependentCluster is a cluster with a registry and a load balancer.
 type dependentCluster struct {
 	*cluster
-	result  ReportPreflight // of every check
-	refuses bool            // the load balancer does
+	result    ReportPreflight // of every check
+	refuses   bool            // the load balancer does
+	takenPath string          // for which it adds no upstreams
 }
 
 func withOtherSystems(base *cluster) *dependentCluster {
@@ -28,7 +29,8 @@ func withOtherSystems(base *cluster) *dependentCluster {
 			c.waiting = append(c.waiting, Request{Op: c.result})
 		}
 		for _, u := range r.Upstreams {
-			c.waiting = append(c.waiting, UpstreamsChanged{Job: u.Job, Request: u.Request, Done: !c.refuses})
+			refuses := c.refuses || len(u.Add) > 0 && u.Service.Balancer.Path == c.takenPath
+			c.waiting = append(c.waiting, UpstreamsChanged{Job: u.Job, Request: u.Request, Done: !refuses})
 		}
 	}
 	return c
@@ -44,10 +46,13 @@ func (c *dependentCluster) elapse(minutes int64) {
 	c.pass(minutes * minute)
 }
 
-func (c *dependentCluster) deployImage(digit string) {
-	image := `"image":"example.com/site@sha256:` + strings.Repeat(digit, 64) + `"`
+func imageField(digit string) string {
+	return `"image":"example.com/site@sha256:` + strings.Repeat(digit, 64) + `"`
+}
+
+func (c *dependentCluster) deployImage(digit string, fields ...string) {
 	c.elapse(0)
-	c.submit(c.service(frontend, 1, image, `"update":{"stop_first":true}`))
+	c.submit(c.service(frontend, 1, append(fields, imageField(digit), `"update":{"stop_first":true}`)...))
 	c.elapse(1)
 }
 
@@ -77,6 +82,30 @@ func TestPreflight_RollbackNeedsTheRegistryOrTheImage(t *testing.T) {
 		c.submit(RollBack{Job: frontend})
 		c.elapse(2)
 		require.Equal(t, []uint32{serving}, c.servedDeploys(frontend))
+	}
+}
+
+func TestPreflight_NothingIsPreemptedForATaskThatCouldNotStart(t *testing.T) {
+	for _, kind := range []string{"service", "batch"} {
+		c := withOtherSystems(newCluster(t, 1))
+		c.core.cfg.PreemptAfter, c.core.placer.Preempts = minute, true
+		c.elapse(0)
+		c.submit(c.service(develFiller, 15, onFirst))
+		c.result.Problem = "the registry is down"
+		c.submit(c.put(kind, frontend, 4, onFirst, imageField("a")))
+		if kind == "batch" {
+			c.submit(StartRuns{Job: frontend, Runs: []NewRun{{}}})
+		}
+		c.elapse(3)
+		require.Len(t, c.ready(develFiller), 1, kind)
+		const reason = "task preempts nothing, since it could not start: the registry is down"
+		require.Equal(t, reason, c.jobRecord(frontend).DependencyWait)
+		require.Contains(t, c.core.Observe().Pending[frontend][0].Summary, reason)
+
+		c.result.Problem = ""
+		c.elapse(1)
+		require.Empty(t, c.ready(develFiller), kind)
+		require.Empty(t, c.jobRecord(frontend).DependencyWait)
 	}
 }
 
@@ -140,5 +169,86 @@ func TestPerAgentRestarts_GoOnWithoutAnInstanceThatCannotReturn(t *testing.T) {
 			c.pass(10 * minute)
 			require.Zero(t, c.countStillReady(old))
 		})
+	}
+}
+
+func TestPerAgentRestarts_StopWhenNoInstanceReturns(t *testing.T) {
+	for name, failure := range map[string]Update{"exit 1": exitsWith1, "full disks": hasFullDisk} {
+		t.Run(name, func(t *testing.T) {
+			c := newBrokenCluster(t, 6)
+			c.submit(c.service(frontend, 1, `"per_agent":true`))
+			c.pass(minute)
+			c.breakAllBut("", failure)
+			for _, task := range c.ready(frontend) {
+				c.submit(RestartInstance{Job: frontend, Instance: task.Instance})
+			}
+			c.pass(60 * minute)
+			require.Len(t, c.ready(frontend), 4)
+		})
+	}
+}
+
+func TestPreflight_ANewLeaderRollsBackWithoutTheRegistry(t *testing.T) {
+	c := withOtherSystems(newCluster(t, 1))
+	c.deployImage("a", `"per_agent":true`)
+	c.deployImage("b", `"per_agent":true`)
+	c.do("fail over")
+	c.play(c.list())
+	c.confirmRunning()
+	c.elapse(1)
+	c.result.Problem = "the registry is down"
+	c.submit(RollBack{Job: frontend})
+	c.elapse(5)
+	require.Equal(t, []uint32{3, 3}, c.servedDeploys(frontend))
+}
+
+func TestPreflight_TheReplacementStartsWhereItsImageIs(t *testing.T) {
+	c := withOtherSystems(newCluster(t, 4))
+	c.renewsOffers = true
+	c.deployImage("a", `"constraints":["host = a5"]`)
+	c.submit(c.service("web/prod/other", 8, `"constraints":["host = a1"]`))
+	c.result.Problem = "the registry is down"
+	c.deployImage("a")
+	require.Equal(t, []uint32{2}, c.servedDeploys(frontend))
+	require.Equal(t, "a5", c.ready(frontend)[0].Host)
+}
+
+func TestPreflight_ADrainNamesAnImageThatIsGone(t *testing.T) {
+	c := withOtherSystems(newCluster(t, 2))
+	c.deployImage("a")
+	c.result = ReportPreflight{Problem: "no such image", IsImageGone: true}
+	c.submit(HoldAgents{Hosts: []string{c.ready(frontend)[0].Host}, Drain: true})
+	c.elapse(2)
+	require.Contains(t, c.jobRecord(frontend).DependencyWait, "no such image")
+}
+
+func TestRollback_IsUndoneIfTheLoadBalancerRejectsItsPath(t *testing.T) {
+	agents := newStorageCluster(t, 1)
+	c := withOtherSystems(agents.cluster)
+	for i, balancer := range []string{behindBalancer, strings.Replace(behindBalancer, "/shop", "/new", 1)} {
+		c.submit(c.service(frontend, float64(1+i), balancer, `"update":{"stop_first":true}`))
+		agents.run(40)
+	}
+	c.takenPath = "/shop"
+	c.submit(RollBack{Job: frontend})
+	agents.run(40)
+	c.elapse(30)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Equal(t, []uint32{2}, c.servedDeploys(frontend))
+}
+
+func TestRollback_DoesNotGatherInstancesOnTheAgentWithTheCache(t *testing.T) {
+	c := newCluster(t, 3)
+	for _, digit := range []string{"a", "b"} {
+		artifact := `"artifacts":[{"uri":"https://example.com/a.pex","sha256":"` + strings.Repeat(digit, 64) + `"}]`
+		c.submit(c.service(frontend, 1, artifact, `"update":{"stop_first":true}`))
+		c.pass(minute)
+	}
+	c.submit(ScaleJob{Job: frontend, Instances: 6})
+	c.pass(minute)
+	c.submit(RollBack{Job: frontend})
+	c.pass(5 * minute)
+	for _, a := range c.agents {
+		require.Len(t, a.tasks, 1)
 	}
 }

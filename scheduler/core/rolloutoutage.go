@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -13,7 +14,7 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 	if !j.rollout.isRollback() {
 		return ""
 	}
-	if j.upstreams != nil && j.target().class.spec.Balancer != nil {
+	if j.upstreams != nil && j.target().class.spec.Balancer != nil && j.rollout.outlastsBalancer() {
 		if problem := j.upstreams.rec.Problem(ro.now); problem != "" {
 			return problem
 		}
@@ -31,4 +32,14 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 		}
 	}
 	return ""
+}
+
+// outlastsBalancer reports whether a rollout, which may be nil, waits for as long as the load balancer refuses its
+// tasks. One that returns to other settings does not: another service may have taken its path.
+func (r *rollout) outlastsBalancer() bool {
+	if !r.isRollback() {
+		return false
+	}
+	hasNoWayBack := r.rec.Phase == phaseRollingBack || r.fallback() == nil
+	return hasNoWayBack || reflect.DeepEqual(r.deploy.class.spec.Balancer, r.fallback().class.spec.Balancer)
 }

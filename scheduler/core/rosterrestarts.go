@@ -21,15 +21,24 @@ func (sv *services) restartAllowance(j *job, n int) int {
 	if spec := j.target().class.spec; spec.Availability == nil && spec.Update.MaxUnavailable == "" {
 		allowance = max(allowance, n/restartBatches)
 	}
+	// One instance that never returns must not leave all others with expired secrets. Many show that none would return.
+	tolerated := allowance
 	for position := range n {
 		number := j.rec.InstanceAt(position)
 		if _, isSteady := j.steadyOn(number); isSteady || !sv.isRestarting(j.slot(number)) {
 			continue
 		}
-		// One instance that never returns must not leave all others with expired secrets.
-		if until := j.slot(number).state().LeftAt + j.target().class.spec.Update.Deadline.Millis(); sv.now < until {
+		s := j.slot(number)
+		isAgentBroken := s.newest() != nil && s.newest().rec.Retry.GetExcused() > 0
+		until := s.state().LeftAt + j.target().class.spec.Update.Deadline.Millis()
+		switch {
+		case sv.now < until && !isAgentBroken:
 			allowance--
 			sv.touchAt(j, until)
+		case tolerated > 0:
+			tolerated--
+		default:
+			allowance--
 		}
 	}
 	return allowance
@@ -42,6 +51,5 @@ func (sv *services) isRestarting(s *slot) bool {
 	hasSameVersion := func(t *task) bool { return t.class.version() == state.Served }
 	isUpdated := isCommitted || (len(s.live) > 0 && !slices.ContainsFunc(s.live, hasSameVersion))
 	isAway := sv.placer.IsAbsent(s.agent) || slices.ContainsFunc(s.live, sv.isAway)
-	isAgentBroken := s.newest() != nil && s.newest().rec.Retry.GetExcused() > 0
-	return state.Exit == instance.MadeWay && !isUpdated && !isAway && !isAgentBroken
+	return state.Exit == instance.MadeWay && !isUpdated && !isAway
 }

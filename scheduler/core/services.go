@@ -160,6 +160,9 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 			rec.NotBefore = turn
 		}
 	}
+	if rec.Sole && rec.Home == nil && rec.Retry == nil {
+		rec.Home = record.Optional(sv.agentWithImages(s, cl))
+	}
 	sv.inheritFailures(rec, cl, s)
 	if rec.Sole && cl.job.isMovingTo(cl) {
 		sv.applyToInstance(cl.job, instance, cl.job.movedTo(cl.version()))

@@ -25,6 +25,10 @@ func (sv *services) fitsOnlyOnBroken(t, old *task) bool {
 	if !knowsBrokenAgent || !t.updates(old) || t.isPinned() || sv.isAway(old) {
 		return false
 	}
+	servesToo := func(s *slot) bool { return s.serving() != nil && s.serving() != old }
+	if !slices.ContainsFunc(t.job.slots, servesToo) { // its own agent may be unable to start tasks too
+		return false
+	}
 	return sv.hasScanBudget(t.job) && sv.placer.FitsOnlyOnBroken(t, old)
 }
 

@@ -43,9 +43,12 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 		return dependencies
 	}
 	// Both are requested together. One after the other, each result could expire while the other is awaited.
-	if sv.awaitFreshList(old) || dependencies.IsDeferred {
+	if sv.awaitFreshList(old) {
 		sv.touchAt(j, sv.now+listPoll)
 		return reconcile.Verdict{IsDeferred: true}
+	}
+	if dependencies.IsDeferred {
+		return dependencies
 	}
 	return reconcile.Verdict{Agent: agent}
 }
@@ -53,7 +56,7 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 // CanRun implements reconcile.Placement.
 func (sv *services) CanRun(id string, version reconcile.Version) bool {
 	j := sv.taskByID[id].job
-	canRun := sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
+	canRun := sv.mesos.listed && sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
 	if !canRun {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent joins
 	}

@@ -114,6 +114,17 @@ func TestBrokenSpareAgent_FailsNoDeploy(t *testing.T) {
 	}
 }
 
+func TestBrokenSpareAgent_TakesNoServiceDown(t *testing.T) {
+	c := newBrokenCluster(t, 2)
+	c.submit(c.service(frontend, 10))
+	c.pass(minute)
+	old := c.ready(frontend)
+	c.breakAllBut("", hasFullDisk)
+	c.submit(c.service(frontend, 11))
+	c.pass(20 * minute)
+	require.Equal(t, 1, c.countStillReady(old))
+}
+
 func TestRebalance_TowardsABrokenAgentRestartsNothing(t *testing.T) {
 	for name, failure := range map[string]Update{"full disk": hasFullDisk, "exit 1": exitsWith1} {
 		t.Run(name, func(t *testing.T) {

@@ -70,7 +70,8 @@ func (s *common) workflowTaskProblems(v *engine.View, workflow string) (all []ap
 		if r.Workflow != workflow {
 			return ok
 		}
-		for _, a := range s.factsOf(v, r).currentTaskProblems(v, time.Now()) {
+		f, now := s.factsOf(v, r), time.Now()
+		for _, a := range append(dependencyProblems(v, r, f, now), f.currentTaskProblems(v, now)...) {
 			if !seen[a.Reason] {
 				seen[a.Reason], a.Message = true, task+": "+a.Message
 				all = append(all, a)

@@ -31,6 +31,9 @@ func (p *Placer) choose(t Task, tooLarge *[]Amounts) (a *agent, x *Executor, wai
 	if a = p.agentWithImage(cl, rec.GetHome()); a != nil {
 		return a, nil, false
 	}
+	if p.awaitHome(cl, p.agents[rec.GetHome()]) {
+		return nil, nil, true
+	}
 	prefersCache := len(cl.downloads) > 0 && cl.instances <= maxCachedOn && p.PrefersCache != nil && p.PrefersCache(t)
 	if prefersCache || rec.Retry.GetNeedsCache() {
 		if a, waits = p.chooseCached(cl, rec); a != nil || waits {
@@ -52,9 +55,17 @@ func (p *Placer) choose(t Task, tooLarge *[]Amounts) (a *agent, x *Executor, wai
 	return a, x, false
 }
 
+// awaitHome reports whether a class waits for the offer of the agent with its images, which may be nil.
+func (p *Placer) awaitHome(cl *Class, home *agent) bool {
+	return home != nil && p.awaitAny(cl, []*agent{home}, func(a *agent) bool { return aversionOf(nil, a) == 0 })
+}
+
 // chooseCached is choose among the agents that have some of the class's downloads.
 func (p *Placer) chooseCached(cl *Class, rec *record.Task) (best *agent, waits bool) {
 	agents, downloads := p.agentsWithDownloads(cl, rec.Retry.GetRanOn())
+	if !rec.Retry.GetNeedsCache() { // a download may work, so the cache is not worth any risk
+		agents = slices.DeleteFunc(agents, func(a *agent) bool { return a.isSuspect || cl.siblings.hosts[a.host] > 0 })
+	}
 	isBetter := func(a *agent) bool {
 		if best == nil {
 			return true
