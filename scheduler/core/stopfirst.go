@@ -56,7 +56,8 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 // CanRun implements reconcile.Placement.
 func (sv *services) CanRun(id string, version reconcile.Version) bool {
 	j := sv.taskByID[id].job
-	canRun := sv.mesos.listed && sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
+	awaitsFirstList := !sv.mesos.listed && sv.now < sv.leader.GetElectedAt()+maxListWait
+	canRun := !awaitsFirstList && sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
 	if !canRun {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent joins
 	}
