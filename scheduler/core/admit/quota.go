@@ -25,20 +25,23 @@ func withinQuota(c *checker, u *Unit) *Rejection {
 		}
 		return nil
 	}
-	growth := c.growthOf(u)
+	growth, _ := c.changeOf(u)
 	if growth == (placement.Charge{}) {
 		return nil
 	}
+	reserved := budget.Reserved
 	for _, earlier := range c.Beside {
 		if earlier.Spec.Job == u.Spec.Job {
 			break
 		}
 		if c.cluster.Budget(earlier.Spec.Job) == budget {
-			growth = growth.Plus(c.growthOf(earlier))
+			more, less := c.changeOf(earlier)
+			growth = growth.Plus(more)
+			reserved = reserved.Minus(less)
 		}
 	}
-	if reason := budget.Exceeds(budget.Reserved, growth); reason != "" {
-		return conflict("%s%s%s", reason, c.largestIn(budget), budget.OrphanNote(budget.Reserved, growth))
+	if reason := budget.Exceeds(reserved, growth); reason != "" {
+		return conflict("%s%s%s", reason, c.largestIn(budget), budget.OrphanNote(reserved, growth))
 	}
 	return nil
 }
@@ -59,8 +62,8 @@ func maxWithinQuota(c *checker, u *Unit) *Rejection {
 		"or raise the quota", u.Spec.Job, largest, budget.Of, placement.LimitText(budget.Limit))
 }
 
-// growthOf returns how much more of each resource a job will reserve.
-func (c *checker) growthOf(u *Unit) placement.Charge {
+// changeOf returns how much more of some resources a job will reserve, and how much less of others.
+func (c *checker) changeOf(u *Unit) (more, less placement.Charge) {
 	spec := u.Spec
 	state, _ := c.cluster.Job(spec.Job)
 	n := c.reservingInstances(u)
@@ -68,7 +71,7 @@ func (c *checker) growthOf(u *Unit) placement.Charge {
 	if spec.IsStateful() {
 		needs.Disk += c.cluster.VolumeGrowth(spec, n)
 	}
-	return needs.Above(state.Reserved)
+	return needs.Above(state.Reserved), state.Reserved.Above(needs)
 }
 
 // reservingInstances returns for how many tasks a job reserves resources, whether they run or not.
