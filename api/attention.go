@@ -66,7 +66,7 @@ const (
 	AttentionDependencyFailing AttentionReason = "dependency_failing"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
-	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed
+	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy, or a deploy group, failed
 	AttentionRunFailed      AttentionReason = "run_failed"    // a run failed, and no later one has succeeded
 	AttentionGroupFailed    AttentionReason = "group_failed"  // a build or backfill has failed runs
 	AttentionRunMissed      AttentionReason = "run_missed"    // a scheduled run was not started

@@ -3,7 +3,7 @@ package api
 var attentionEvents = kindTable{
 	name: "attention",
 	doc: "Problems that need attention. `reason` is that of the job's `attention`. Without a job, `object` is the " +
-		"subject. Quarantines and repositories have separate events.",
+		"subject. Quarantines, repositories and deploy groups have separate events.",
 	always:    "reason",
 	sometimes: "job object task run deploy",
 	example:   EventData{Job: "shop/prod/db", Reason: string(AttentionTasksUnreachable)},

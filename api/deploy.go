@@ -63,6 +63,12 @@ type Deploy struct {
 	HealthSkipped bool `json:"health_skipped,omitempty"`
 	// True when the deploy comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
+	// Who cancelled the deploy, or reversed it with a rollback; absent if nobody did.
+	EndedBy string `json:"ended_by,omitempty"`
+	// Versions of the stored secrets with `on_change: deploy` that its tasks get, by name.
+	Secrets map[string]uint32 `json:"secrets,omitempty"`
+	// Versions of those secrets that a rollback to this deploy would use now; only when a single deploy is read.
+	RollbackSecrets []RollbackSecret `json:"rollback_secrets,omitempty"`
 }
 
 // RolloutPhase is the current activity of a deploy in progress.
@@ -146,6 +152,9 @@ type DeployRequest struct {
 	Resume bool `json:"resume,omitempty"`
 	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.
 	Pools map[string]PoolRequest `json:"pools,omitempty"`
+	// The `intent_revision` of the job or plan that this request is based on. If a deploy, rollback or removal has been
+	// submitted since, the response is 412, and nothing changes.
+	BasedOn *uint64 `json:"based_on,omitempty"`
 }
 
 // DeployNotes are human-readable annotations stored with a deploy.
@@ -164,6 +173,9 @@ type RollbackRequest struct {
 	DeployNotes
 	Replace   bool `json:"replace,omitempty"`   // supersede a deploy in progress instead of being rejected
 	Unchecked bool `json:"unchecked,omitempty"` // do not check first that the artifacts still exist
+	// The `intent_revision` of the job or plan that this request is based on. If a deploy, rollback or removal has been
+	// submitted since, the response is 412, and nothing changes.
+	BasedOn *uint64 `json:"based_on,omitempty"`
 }
 
 // BounceRequest is a request to replace all tasks of a service.
@@ -175,6 +187,8 @@ type BounceRequest struct {
 // PromoteRequest is a request to let a deploy continue.
 type PromoteRequest struct {
 	Full bool `json:"full,omitempty"` // skip all remaining steps and move every instance
+	// Promote only if the deploy is still at this step, from 1; otherwise the response is 409.
+	Step uint32 `json:"step,omitempty"`
 }
 
 // DeployGroup is a sequential deploy of several jobs: each begins when the previous one has succeeded. If one fails,
@@ -192,6 +206,8 @@ type DeployGroup struct {
 	EndedAt   *time.Time         `json:"ended_at,omitempty"` // when the group ended; absent while it is in progress
 	// Why a build must fail even if the group succeeds: jobs had their spec from a failed deploy, and are not ready.
 	Failures []string `json:"failures,omitzero"`
+	// Who cancelled the group, or ended its deploy in progress; absent if nobody did.
+	EndedBy string `json:"ended_by,omitempty"`
 }
 
 // DeployGroupEntry is one job of a group.
@@ -201,6 +217,10 @@ type DeployGroupEntry struct {
 	State    DeployState `json:"state,omitempty"`    // state of the job's deploy; absent until it begins
 	Rollback uint32      `json:"rollback,omitempty"` // number of the deploy that rolled the job back
 	Reason   string      `json:"reason,omitempty"`   // why the job's deploy is in its state, for people
+	Created  bool        `json:"created,omitempty"`  // true when the group has created the job
+	Removed  bool        `json:"removed,omitempty"`  // true when the group's rollback has removed the job again
+	// What was submitted for the job after the group, for people. From then on, the group leaves the job alone.
+	SupersededBy string `json:"superseded_by,omitempty"`
 }
 
 // DeployGroupRequest is a request to deploy several jobs: at most 50, none of them
@@ -211,7 +231,13 @@ type DeployGroupRequest struct {
 	Replace bool `json:"replace,omitempty"` // supersede deploys in progress instead of being rejected
 	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.
 	Pools map[string]PoolRequest `json:"pools,omitempty"`
+	// By job, the `intent_revision` that this request is based on. If a deploy, rollback or removal of such a job has
+	// been submitted since, the response is 412, and nothing changes.
+	BasedOn map[string]uint64 `json:"based_on,omitempty"`
 }
+
+// ProblemSuperseded is the Problem.Type of a write whose BasedOn a later submission has overtaken.
+const ProblemSuperseded = "urn:perigee:superseded"
 
 // MaxGroup is the maximum number of jobs in a deploy group.
 const MaxGroup = 50
@@ -283,6 +309,8 @@ type Plan struct {
 	Problem *Problem `json:"problem,omitempty"`
 	// True when the job's stage is in the setting `stages.production`.
 	Production bool `json:"production,omitempty"`
+	// Revision for `based_on`, with which a deploy undoes nothing that is submitted after this plan.
+	IntentRevision *uint64 `json:"intent_revision,omitempty"`
 }
 
 // GroupPlan is the effect that deploying several jobs together would have.

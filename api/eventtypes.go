@@ -321,6 +321,8 @@ var groupEvents = kindTable{
 			always: "reason", example: exampleReason("the scheduler failed while advancing it")},
 		{name: "released", doc: "The group's quarantine has ended."},
 		{name: "succeeded", doc: "The deploys of all members succeeded.", example: exampleState("succeeded")},
+		{name: "superseded", doc: "A newer change of a member has stopped the group, which rolls nothing back.",
+			always: "reason", example: exampleEnd("superseded", "superseded by deploy group yqly-00000m of ann")},
 		{name: "rolled_back", doc: "All members are back on their earlier deploys.", always: "reason",
 			example: exampleEnd("rolled_back",
 				"deploy 4 of web/prod/hello was rolled back: no instance became ready within 10m")},

@@ -19,6 +19,10 @@ type Job struct {
 	CreatedAt time.Time `json:"created_at"` // when the job was first deployed
 	UpdatedAt time.Time `json:"updated_at"` // when a user last changed the job
 	Deploy    uint32    `json:"deploy"`     // number of the current deploy
+	// Build of the current deploy, and then the others that tasks still run; absent if no spec names a build.
+	Builds []Build `json:"builds,omitempty"`
+	// Unfinished deploy group that may still change the job; only in responses about a single job.
+	DeployGroup *GroupMembership `json:"deploy_group,omitempty"`
 	// Number of the deploy that a rollback would return to; only in responses about a single job that has one.
 	RollbackTo uint32 `json:"rollback_to,omitempty"`
 	// Workflow whose task the job runs, or service whose `update.before` it runs. It is deployed and removed with it.
@@ -66,6 +70,23 @@ type Job struct {
 	// Since when the scheduler has had no connection to a Mesos master, so that the states of tasks may be outdated;
 	// absent while it has one.
 	MesosAwaySince *time.Time `json:"mesos_away_since,omitempty"`
+	// Revision for `based_on`. Unlike `revision`, it ignores restarts, pauses and temporary changes.
+	IntentRevision uint64 `json:"intent_revision,omitempty"`
+	// Why a new version of a secret is not deployed until somebody acts, for people.
+	SecretWait string `json:"secret_wait,omitempty"`
+}
+
+// Build is a version of a job's code.
+type Build struct {
+	Name   string `json:"name"`   // artifact, image, version or commit that identifies it, for people
+	Deploy uint32 `json:"deploy"` // number of a deploy that has it
+	Tasks  int    `json:"tasks"`  // how many tasks on agents run it
+}
+
+// GroupMembership is a job's part in an unfinished deploy group.
+type GroupMembership struct {
+	ID     string `json:"id"`     // ID of the deploy group
+	Effect string `json:"effect"` // what the group does to the job, for people: "will deploy this job"
 }
 
 // Scaling is the outcome of a spec that needs no deploy, because at most its number of instances is new.

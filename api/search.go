@@ -12,7 +12,7 @@ type Found string
 
 // The kinds of search results.
 const (
-	FoundJob    Found = "job"    // a job, by its name, owners or labels
+	FoundJob    Found = "job"    // a job, by its name, owners, labels or builds
 	FoundAgent  Found = "agent"  // an agent, by its host name or ID
 	FoundTask   Found = "task"   // a task, by the beginning of its ID, one of its ports, or its instance
 	FoundRun    Found = "run"    // a run, by its ID, group or requester

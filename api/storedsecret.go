@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // StoredSecret is a secret in Perigee's own store, without its values, which users cannot read back.
 type StoredSecret struct {
@@ -31,6 +34,8 @@ type SecretUser struct {
 	Versions []uint32 `json:"versions"`
 	// True when new versions are rolled out like a deploy, false when tasks get them at their next start.
 	Deploys bool `json:"deploys,omitempty"`
+	// Why the newest version is not deployed until somebody acts, for people.
+	Waits string `json:"waits,omitempty"`
 }
 
 // SecretRequest creates a new version of a stored secret. Fields that it does not name stay as they are.
@@ -55,4 +60,20 @@ type WrittenSecret struct {
 type ResealedSecrets struct {
 	Count int    `json:"count"` // how many values were encrypted with another key
 	Key   string `json:"key"`   // ID of the key that now encrypts all values
+}
+
+// RollbackSecret is the version of a stored secret that a rollback uses.
+type RollbackSecret struct {
+	Name    string `json:"name"`           // name of the secret
+	Version uint32 `json:"version"`        // number of the version
+	Note    string `json:"note,omitempty"` // why it is this version, for people; absent if no other is in question
+}
+
+// String describes the version for people.
+func (s RollbackSecret) String() string {
+	text := fmt.Sprintf("version %d of secret %s", s.Version, s.Name)
+	if s.Note != "" {
+		text += " (" + s.Note + ")"
+	}
+	return text
 }

@@ -31,7 +31,7 @@ func TestCatalogue_MatchesEmittedEvents(t *testing.T) {
 			return record.StateName(record.RunState(n))
 		}),
 		"deploy.":       deployTargetStates(),
-		"deploy_group.": {"succeeded", "failed", "rolled_back"}, // endGroup's callers
+		"deploy_group.": {"succeeded", "failed", "rolled_back", "superseded"}, // endGroup's callers
 	}
 	require.ElementsMatch(t, slices.Collect(maps.Keys(entered)), slices.Collect(maps.Keys(computed)))
 	for prefix, names := range entered {

@@ -19,6 +19,10 @@ type PutJob struct {
 	// Resume resumes a paused job. It is paused again if the deploy fails.
 	Resume bool
 	DeployPools
+	// BasedOn makes it a delayed write; see package intent.
+	BasedOn *uint64
+
+	keepsInstances bool // ignore the spec's number of instances
 }
 
 func (op PutJob) cost() int { return admissionCost(op.Job) + len(op.DeployPools) }
@@ -30,7 +34,7 @@ func (op PutJob) subject(rq *requests) subject {
 }
 
 func (op PutJob) apply(rq *requests) (Result, *Error) {
-	return rq.deploys.putJob(op, admit.Deploy, rq.actor)
+	return rq.deploys.submitJob(op, cmp.Or(op.Author, rq.actor))
 }
 
 // Notes describe a deploy for people.
@@ -50,6 +54,8 @@ type RollBack struct {
 	Supersede bool
 	// Resolved has the spec of deploy To with fresh lookups. If it is nil, the stored lookups are used.
 	Resolved *admit.Job
+	// BasedOn makes it a delayed write; see package intent.
+	BasedOn *uint64
 }
 
 func (RollBack) cost() int                       { return 1 }
@@ -60,7 +66,7 @@ func (op RollBack) apply(rq *requests) (Result, *Error) {
 		if err := rejectTaskJob(j); err != nil {
 			return Result{}, err
 		}
-		return rq.deploys.rollBack(j, op, rq.actor)
+		return rq.deploys.submitRollback(j, op, cmp.Or(op.Author, rq.actor))
 	})
 }
 
@@ -150,6 +156,8 @@ type PutGroup struct {
 	Notes
 	Supersede bool
 	DeployPools
+	// BasedOn makes it a delayed write for these jobs; see package intent.
+	BasedOn map[string]uint64
 }
 
 func (op PutGroup) cost() int { return admissionCost(op.Jobs...) + len(op.DeployPools) }

@@ -21,8 +21,12 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	if err := checkPreconditions(j, op); err != nil {
 		return Result{}, err
 	}
-	if err := ds.admission.check(admit.Request{Action: action, Job: op.Job, Supersede: op.Supersede,
-		Pools: op.DeployPools.Records(ds.admission.Pool)}); err != nil {
+	request := admit.Request{Action: action, Job: op.Job, Supersede: op.Supersede,
+		Pools: op.DeployPools.Records(ds.admission.Pool)}
+	if op.keepsInstances {
+		request.Instances = new(j.reservedInstances())
+	}
+	if err := ds.admission.check(request); err != nil {
 		return Result{}, err
 	}
 	units, err := ds.prepare(op.Job)
@@ -87,7 +91,8 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 	for _, u := range slices.Concat([]*admit.Unit{admitted.Root()}, admitted.Tasks()) {
 		p := preparedUnit{Unit: u, job: ds.jobByKey[u.Spec.Job]}
 		if p.job == nil {
-			p.job = newJob(&record.Job{Key: u.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: u.Workflow})
+			p.job = newJob(&record.Job{Key: u.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: u.Workflow,
+				Revision: ds.lastRevision(u.Spec.Job)})
 		} else if equalExceptInstances(p.job.requested().class.unit, u) && !p.job.isMixed() &&
 			!ds.needsMirrorDeploy(admitted, u) {
 			if all = append(all, p); u == admitted.Root() {
@@ -110,6 +115,9 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 // putUnit deploys a prepared job and its task jobs.
 func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, actor string) Result {
 	j, instances := p.job, p.Spec.Instances
+	if op.keepsInstances {
+		instances = nil
+	}
 	if p.class == nil {
 		return ds.putUnchanged(j, instances, op.Resume, actor)
 	}
@@ -329,6 +337,7 @@ func (ds *deploys) redeploy(
 // reverseRollout rolls back a deploy that is in progress or still keeps its old set.
 func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string) (Result, *Error) {
 	if r.rec.Phase == phaseRollingBack {
+		ds.recordEndedBy(r.deploy, cmp.Or(r.deploy.rec.EndedBy, actor))
 		result := unchanged(j)
 		result.Deploy = r.deploy.rec.Number
 		return result, nil
@@ -343,6 +352,7 @@ func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string)
 	}
 	result := ds.bumpRevision(j)
 	result.Deploy, result.Warnings = r.deploy.rec.Number, ds.dataWarnings(r.deploy, r.fallback())
+	ds.recordEndedBy(r.deploy, actor)
 	ds.rollouts.beginRollback(r, deployRolledBack, reason+ds.interruptionNote(r))
 	return result, nil
 }

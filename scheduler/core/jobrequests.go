@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -146,7 +147,8 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 	if w := rq.dependentRun(j); w != nil {
 		return Result{}, conflict("run %s of %s needs %s: wait for it, or cancel it", w.rec.Id, w.rec.Job, j.rec.Key)
 	}
-	warnings := rq.breakageWarnings(j, nil)
+	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)
+	rq.setIntent(j.rec.Key, rq.nextIntent(j.rec.Key, intent.Removal, rq.actor))
 	result, err := rq.jobs.removeJob(j, rq.actor)
 	result.Warnings = append(warnings, rq.storage.removalWarnings(j.rec.Key)...)
 	return result, err

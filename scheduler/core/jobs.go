@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -46,6 +47,7 @@ func (js *jobs) removeIfDone(j *job) {
 		return
 	}
 	js.editJob(j)
+	js.keepRevision(j)
 	j.gone = true
 	delete(js.jobByKey, j.rec.Key)
 	js.updatePorts(j, nil)
@@ -67,8 +69,12 @@ func (js *jobs) removeIfDone(j *job) {
 }
 
 func (js *jobs) pauseJob(j *job, op PauseJob, actor string) (Result, *Error) {
-	if j.rec.Paused && op.Until == 0 && !j.hasTimed(timedPause) {
-		return unchanged(j), nil
+	if j.rec.Paused && !j.hasTimed(timedPause) {
+		result := unchanged(j)
+		if op.Until != 0 {
+			result.Warnings = []string{j.rec.Key + " was already paused without an end, so it stays paused until it is resumed"}
+		}
+		return result, nil
 	}
 	result := js.bumpRevision(j)
 	js.setPaused(j, op.Reason, op.Until)
@@ -132,6 +138,7 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 		js.editJob(j).TimedScales++
 	} else {
 		js.editJob(j).PermanentScales++
+		js.setIntent(j.rec.Key, intent.Scale(js.intentOf(j.rec.Key)))
 		if r := j.beforeRollout(); r != nil {
 			js.editRollout(r).InstancesAfter = nil // the later request wins
 		}

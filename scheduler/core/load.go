@@ -473,7 +473,7 @@ func newCore(cfg Config) *Core {
 		tasks: &c.tasks, offers: &c.offers, retention: &c.retention, rosters: &c.rosters,
 	}
 	c.oneOffs = oneOffs{state: s, holds: &c.holds, volumes: &c.volumes, deploys: &c.deploys}
-	c.groups = groups{state: s, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
+	c.groups = groups{state: s, quotas: &c.quotas, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
 	c.master = master{
 		state:  s,
 		stops:  &c.stops,

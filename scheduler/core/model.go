@@ -207,9 +207,10 @@ type balance struct {
 
 // deployGroups holds the groups of deploys.
 type deployGroups struct {
-	byID  map[string]*deployGroup
-	ended []*deployGroup // oldest first
-	dirty []*deployGroup // to advance before the step ends
+	byID   map[string]*deployGroup
+	active []*deployGroup // oldest first
+	ended  []*deployGroup // oldest first
+	dirty  []*deployGroup // to advance before the step ends
 	// throttled lists the groups that continue after the pause.
 	throttled   []*deployGroup
 	pause       pause

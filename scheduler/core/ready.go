@@ -219,6 +219,7 @@ const (
 	Stale                 // If-Match did not match
 	Mismatch              // the idempotency key belongs to another request
 	Quarantined           // the request concerns something that is quarantined
+	Superseded            // a delayed write has been overtaken by a later submission
 )
 
 // Error is the response to a Request that failed and so changed nothing.

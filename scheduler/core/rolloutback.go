@@ -13,9 +13,9 @@ import (
 )
 
 // noRollbackReason describes the consequence of a job's first deploy ending without success.
-func noRollbackReason(d *deploy) string {
-	if d.rec.Group != "" && d.rec.Number == 1 {
-		return "there is no earlier deploy to return to, so the rollback of its group removes the job"
+func (ro *rollouts) noRollbackReason(d *deploy) string {
+	if ro.groupDeploying(d) != nil { // the group says what becomes of the job
+		return "there is no earlier deploy to return to"
 	}
 	return "there is no earlier deploy to return to, so its instances stay as they are"
 }
@@ -33,7 +33,7 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:
-		ro.endDeploy(j, d, deployFailed, cause+"; "+noRollbackReason(d))
+		ro.endDeploy(j, d, deployFailed, cause+"; "+ro.noRollbackReason(d))
 	default:
 		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances)))
 	}

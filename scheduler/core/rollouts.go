@@ -104,7 +104,9 @@ func (ro *rollouts) setDeployState(j *job, d *deploy, state record.DeployState, 
 		rec.EndedAt = 0
 	}
 	ro.emitDeploy(j, d, "deploy."+record.StateName(state), d.rec.Reason)
-	ro.touchGroup(d)
+	if state.Terminal() {
+		ro.touchGroupsOf(j.rec.Key)
+	}
 }
 
 // endDeploy ends a deploy and its rollout.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -97,7 +98,7 @@ func (js *jobs) checkScalingDeploy(j *job) bool {
 }
 
 func describeDeployEnd(d *record.Deploy) string {
-	return fmt.Sprintf("deploy %d %s: %s", d.Number, describeOutcome(d.State), d.Reason)
+	return fmt.Sprintf("deploy %d %s: %s", d.Number, group.DescribeOutcome(d.State), d.Reason)
 }
 
 // checkScalingDeadline fails a scaling if no further instance has become ready for update.deadline.
@@ -139,5 +140,5 @@ func (s *state) endScaling(j *job, state record.DeployState, reason string) {
 	}
 	rec := s.editJob(j).Scaling
 	rec.State, rec.Reason = state, reason
-	s.touchGroupsOf(j)
+	s.touchGroupsOf(j.rec.Key)
 }

@@ -44,6 +44,5 @@ func (ds *deploys) rollSecrets(j *job) {
 // mayRollBack reports whether the job's deploy may still be rolled back, which another deploy would prevent: it is in
 // progress, keeps its old set, or belongs to a group whose later members may fail.
 func (ds *deploys) mayRollBack(j *job) bool {
-	g := ds.deployGroups.byID[j.target().rec.Group]
-	return j.rollout != nil && !j.rollout.rec.AwaitsResume || g != nil && !g.rec.State.Terminal()
+	return j.rollout != nil && !j.rollout.rec.AwaitsResume || ds.isInActiveGroup(j)
 }

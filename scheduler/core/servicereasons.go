@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -85,7 +86,7 @@ func (t *task) obsoleteReason(successor reconcile.Version) string {
 // abandonedReason returns the reason for stopping a task of a deploy that has ended in a state.
 func abandonedReason(d *deploy, state record.DeployState) string {
 	if state == deployFailed || state == deploySuperseded {
-		return fmt.Sprintf("deploy %d %s", d.rec.Number, describeOutcome(state))
+		return fmt.Sprintf("deploy %d %s", d.rec.Number, group.DescribeOutcome(state))
 	}
 	return fmt.Sprintf("its instance is no longer moving to deploy %d", d.rec.Number)
 }

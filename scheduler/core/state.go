@@ -122,23 +122,6 @@ func (s *state) editGroup(g *deployGroup) *record.Group {
 	return change(&s.ledger, &g.entry, proto.CloneOf, func(g *record.Group) string { return record.GroupKey(g.Id) })
 }
 
-// touchGroup marks the group of a deploy to be advanced if the deploy has ended.
-func (s *state) touchGroup(d *deploy) {
-	if g := s.deployGroups.byID[d.rec.Group]; d.rec.Group != "" && g != nil && d.rec.State.Terminal() {
-		s.deployGroups.dirty = append(s.deployGroups.dirty, g)
-	}
-}
-
-// touchGroupsOf marks the groups in progress that have a job as a member to be advanced.
-func (s *state) touchGroupsOf(j *job) {
-	isJob := func(m *record.GroupMember) bool { return m.Job == j.rec.Key }
-	for _, id := range sortedKeys(s.deployGroups.byID) {
-		if g := s.deployGroups.byID[id]; g.rec.State == deployInProgress && slices.ContainsFunc(g.rec.Members, isJob) {
-			s.deployGroups.dirty = append(s.deployGroups.dirty, g)
-		}
-	}
-}
-
 // hasFeature reports whether a feature may be used.
 func (s *state) hasFeature(feature string) bool { return slices.Contains(s.features, feature) }
 

@@ -59,6 +59,7 @@ func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed
 	case SteerPulse:
 		return ro.pulse(r), nil
 	case SteerCancel:
+		ro.recordEndedBy(r.deploy, ro.actor)
 		ro.cancelDeploy(r, "cancelled "+by)
 	}
 	return true, nil
@@ -124,6 +125,6 @@ func (ro *rollouts) cancelDeploy(r *rollout, reason string) {
 	case j.rec.Paused:
 		ro.endDeploy(j, d, deployCancelled, reason+"; there is no earlier deploy to return to"+resumeHint(d.rec.Number))
 	default:
-		ro.endDeploy(j, d, deployCancelled, reason+"; "+noRollbackReason(d))
+		ro.endDeploy(j, d, deployCancelled, reason+"; "+ro.noRollbackReason(d))
 	}
 }

@@ -311,6 +311,7 @@ type oneOffs struct {
 // fails.
 type groups struct {
 	*state
+	quotas   *quotas
 	deploys  *deploys
 	jobs     *jobs
 	rollouts *rollouts

@@ -28,7 +28,8 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 	current, latest := v.Deploy(r.Key, r.Deploy), v.Deploy(r.Key, r.LastDeploy)
 	j := api.Job{
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
-		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason,
+		IntentRevision: r.IntentRevision(),
+		Deploy:         r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason,
 		Tasks:   facts.currentCounts(v, r),
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),

@@ -74,7 +74,7 @@ func (s *common) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 	out := api.DeployGroup{
 		ID: g.Id, State: api.DeployState(enumName(deployStates, int32(g.State))), Reason: g.Reason,
 		Author: g.Author, Message: g.Message, Links: g.Links, CreatedAt: millis(g.CreatedAt),
-		EndedAt: record.OptionalTime(g.EndedAt),
+		EndedAt: record.OptionalTime(g.EndedAt), EndedBy: g.EndedBy,
 		Members: make([]api.DeployGroupEntry, len(g.Members)),
 	}
 	var unchanged []string
@@ -85,8 +85,12 @@ func (s *common) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 		if m.Began && m.Deploy == 0 && !hasLaterDeploy && !hasLaterScaling {
 			unchanged = append(unchanged, m.Job)
 		}
-		e := api.DeployGroupEntry{Job: m.Job, Deploy: m.Deploy, Rollback: m.Rollback, Reason: m.Reason}
-		if d := v.Deploy(m.Job, m.Deploy); d != nil {
+		e := api.DeployGroupEntry{Job: m.Job, Rollback: m.Rollback, Reason: m.Reason,
+			Created: m.Created && m.Deploy != 0, Removed: m.Removed, SupersededBy: m.SupersededBy}
+		if m.Began {
+			e.Deploy = m.Deploy
+		}
+		if d := v.Deploy(m.Job, e.Deploy); d != nil {
 			e.State = api.DeployState(enumName(deployStates, int32(d.State)))
 			if e.Reason == "" {
 				e.Reason = d.Reason
@@ -141,6 +145,7 @@ func (s groupHandlers) startGroup(
 	}
 	out, err := s.writeGroup(ctx, core.PutGroup{
 		Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, DeployPools: pools,
+		BasedOn: body.BasedOn,
 	})
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, slices.Concat(warnings...))

@@ -133,6 +133,7 @@ var coreProblems = map[core.ErrorKind]struct {
 	core.Conflict:    {http.StatusConflict, "conflict"},
 	core.Invalid:     {http.StatusUnprocessableEntity, "invalid"},
 	core.Stale:       {http.StatusPreconditionFailed, "stale"},
+	core.Superseded:  {http.StatusPreconditionFailed, "superseded"},
 	core.Quarantined: {http.StatusConflict, "quarantined"},
 	core.Mismatch:    {http.StatusConflict, "idempotency-key-reused"},
 }

@@ -78,7 +78,7 @@ func (s deployHandlers) startDeploy(
 	}
 	out, err := s.writeDeploy(ctx, core.PutJob{
 		Job: job, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
-		DeployPools: pools,
+		DeployPools: pools, BasedOn: body.BasedOn,
 	})
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
@@ -91,6 +91,7 @@ func (s deployHandlers) rollBack(
 ) (_ *opResponse[api.WrittenDeploy], err error) {
 	op := core.RollBack{
 		Job: in.key(), To: body.To, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace,
+		BasedOn: body.BasedOn,
 	}
 	var warnings []string
 	if v := s.Scheduler.View(); !isRetry(ctx, v) {

@@ -814,6 +814,7 @@ type Cluster struct {
 	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                  // absent until a leader has recorded it
 	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`        // each api.AttentionReason that an event has raised, and none has resolved
 	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`              // absent unless most agents have vanished together
+	RemovedJobs     []*RemovedJob          `protobuf:"bytes,150,rep,name=removed_jobs,proto3" json:"removed_jobs,omitempty"`  // the latest ones, oldest first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -921,6 +922,13 @@ func (x *Cluster) GetAttention() []string {
 func (x *Cluster) GetOutage() *Outage {
 	if x != nil {
 		return x.Outage
+	}
+	return nil
+}
+
+func (x *Cluster) GetRemovedJobs() []*RemovedJob {
+	if x != nil {
+		return x.RemovedJobs
 	}
 	return nil
 }
@@ -1144,6 +1152,9 @@ type Job struct {
 	SettledThrough  uint32                      `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
 	FailingSidecars map[string]*InstanceNumbers `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name: where it keeps failing in the stable version
 	DependencyWait  string                      `protobuf:"bytes,126,opt,name=dependency_wait,proto3" json:"dependency_wait,omitempty"`                                                                             // the outage of another system for which an instance keeps its task; "" if none does
+	Intent          *Intent                     `protobuf:"bytes,150,opt,name=intent,proto3" json:"intent,omitempty"`                                                                                               // unset if a release without intents has written it
+	RejectedSecrets map[string]*RejectedSecret  `protobuf:"bytes,160,rep,name=rejected_secrets,proto3" json:"rejected_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the names of the secrets
+	SecretWait      string                      `protobuf:"bytes,161,opt,name=secret_wait,proto3" json:"secret_wait,omitempty"`                                                                                     // why a new version of a secret waits for a person; "" if none does
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1458,6 +1469,242 @@ func (x *Job) GetDependencyWait() string {
 	return ""
 }
 
+func (x *Job) GetIntent() *Intent {
+	if x != nil {
+		return x.Intent
+	}
+	return nil
+}
+
+func (x *Job) GetRejectedSecrets() map[string]*RejectedSecret {
+	if x != nil {
+		return x.RejectedSecrets
+	}
+	return nil
+}
+
+func (x *Job) GetSecretWait() string {
+	if x != nil {
+		return x.SecretWait
+	}
+	return ""
+}
+
+// Intent is the newest deploy, deploy group, rollback or removal that somebody has submitted for a job.
+type Intent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`   // grows with each of those, and with a permanent scale
+	Submitted     uint64                 `protobuf:"varint,2,opt,name=submitted,proto3" json:"submitted,omitempty"` // the revision of that submission
+	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	At            int64                  `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
+	Actor         string                 `protobuf:"bytes,160,opt,name=actor,proto3" json:"actor,omitempty"` // who sent the request; by may be an author that it names
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Intent) Reset() {
+	*x = Intent{}
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Intent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Intent) ProtoMessage() {}
+
+func (x *Intent) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Intent.ProtoReflect.Descriptor instead.
+func (*Intent) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Intent) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Intent) GetSubmitted() uint64 {
+	if x != nil {
+		return x.Submitted
+	}
+	return 0
+}
+
+func (x *Intent) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Intent) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Intent) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *Intent) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+// RemovedJob is the last revision of a job that was removed.
+type RemovedJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeyHash       uint64                 `protobuf:"fixed64,1,opt,name=key_hash,proto3" json:"key_hash,omitempty"` // FNV-1a
+	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemovedJob) Reset() {
+	*x = RemovedJob{}
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemovedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemovedJob) ProtoMessage() {}
+
+func (x *RemovedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemovedJob.ProtoReflect.Descriptor instead.
+func (*RemovedJob) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RemovedJob) GetKeyHash() uint64 {
+	if x != nil {
+		return x.KeyHash
+	}
+	return 0
+}
+
+func (x *RemovedJob) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// RejectedSecret is a version of a secret whose own deploy has failed or was undone; see package core/rotation.
+type RejectedSecret struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Deploy        uint32                 `protobuf:"varint,2,opt,name=deploy,proto3" json:"deploy,omitempty"`      // that had it
+	Undone        bool                   `protobuf:"varint,3,opt,name=undone,proto3" json:"undone,omitempty"`      // by a person
+	KeptName      string                 `protobuf:"bytes,4,opt,name=kept_name,proto3" json:"kept_name,omitempty"` // the secret to use instead: the same, or that of the whole team
+	KeptVersion   uint32                 `protobuf:"varint,5,opt,name=kept_version,proto3" json:"kept_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RejectedSecret) Reset() {
+	*x = RejectedSecret{}
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RejectedSecret) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RejectedSecret) ProtoMessage() {}
+
+func (x *RejectedSecret) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RejectedSecret.ProtoReflect.Descriptor instead.
+func (*RejectedSecret) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RejectedSecret) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *RejectedSecret) GetDeploy() uint32 {
+	if x != nil {
+		return x.Deploy
+	}
+	return 0
+}
+
+func (x *RejectedSecret) GetUndone() bool {
+	if x != nil {
+		return x.Undone
+	}
+	return false
+}
+
+func (x *RejectedSecret) GetKeptName() string {
+	if x != nil {
+		return x.KeptName
+	}
+	return ""
+}
+
+func (x *RejectedSecret) GetKeptVersion() uint32 {
+	if x != nil {
+		return x.KeptVersion
+	}
+	return 0
+}
+
 // InstanceNumbers is a set of instances of a service.
 type InstanceNumbers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1468,7 +1715,7 @@ type InstanceNumbers struct {
 
 func (x *InstanceNumbers) Reset() {
 	*x = InstanceNumbers{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1727,7 @@ func (x *InstanceNumbers) String() string {
 func (*InstanceNumbers) ProtoMessage() {}
 
 func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1740,7 @@ func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceNumbers.ProtoReflect.Descriptor instead.
 func (*InstanceNumbers) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *InstanceNumbers) GetNumbers() []uint32 {
@@ -1519,7 +1766,7 @@ type Scaling struct {
 
 func (x *Scaling) Reset() {
 	*x = Scaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1778,7 @@ func (x *Scaling) String() string {
 func (*Scaling) ProtoMessage() {}
 
 func (x *Scaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1791,7 @@ func (x *Scaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scaling.ProtoReflect.Descriptor instead.
 func (*Scaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Scaling) GetState() DeployState {
@@ -1608,7 +1855,7 @@ type Stopwatch struct {
 
 func (x *Stopwatch) Reset() {
 	*x = Stopwatch{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1867,7 @@ func (x *Stopwatch) String() string {
 func (*Stopwatch) ProtoMessage() {}
 
 func (x *Stopwatch) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1880,7 @@ func (x *Stopwatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stopwatch.ProtoReflect.Descriptor instead.
 func (*Stopwatch) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Stopwatch) GetAt() int64 {
@@ -1671,7 +1918,7 @@ type ScaleSnapshot struct {
 
 func (x *ScaleSnapshot) Reset() {
 	*x = ScaleSnapshot{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1683,7 +1930,7 @@ func (x *ScaleSnapshot) String() string {
 func (*ScaleSnapshot) ProtoMessage() {}
 
 func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1696,7 +1943,7 @@ func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
 func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ScaleSnapshot) GetTimedScale() *Timed {
@@ -1741,7 +1988,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +2000,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +2013,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -1816,7 +2063,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +2075,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +2088,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -1880,7 +2127,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2139,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2152,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -1963,7 +2210,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1975,7 +2222,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1988,7 +2235,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -2047,13 +2294,15 @@ type Deploy struct {
 	TaskDeploys   map[string]uint32 `protobuf:"bytes,25,rep,name=task_deploys,json=parts,proto3" json:"task_deploys,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // of a workflow: deploys of the jobs of its tasks, by task
 	Before        *BeforeRun        `protobuf:"bytes,26,opt,name=before,proto3" json:"before,omitempty"`                                                                                                   // unset if the deploy runs no update.before
 	HealthSkipped bool              `protobuf:"varint,27,opt,name=health_skipped,proto3" json:"health_skipped,omitempty"`                                                                                  // the job ignored its checks at some time during the rollout
+	EndedBy       string            `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`                                                                                              // the person who cancelled it or reversed its rollout
+	Origin        uint32            `protobuf:"varint,160,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                                 // of a bounce, or a change of secrets only: the deploy that brought its spec
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2314,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2327,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Deploy) GetJob() string {
@@ -2242,6 +2491,20 @@ func (x *Deploy) GetHealthSkipped() bool {
 	return false
 }
 
+func (x *Deploy) GetEndedBy() string {
+	if x != nil {
+		return x.EndedBy
+	}
+	return ""
+}
+
+func (x *Deploy) GetOrigin() uint32 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
 // BeforeRun is a deploy's run of update.before. It outlasts the record of the run.
 type BeforeRun struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2255,7 +2518,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2530,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2543,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2374,7 +2637,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2649,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2662,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Rollout) GetJob() string {
@@ -2773,13 +3036,16 @@ type Group struct {
 	EndedAt       int64                  `protobuf:"varint,9,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
 	Replace       bool                   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
 	Actor         string                 `protobuf:"bytes,11,opt,name=actor,proto3" json:"actor,omitempty"`
+	FailedJob     string                 `protobuf:"bytes,170,opt,name=failed_job,proto3" json:"failed_job,omitempty"` // the member that has failed the group; "" if none has
+	Resolved      bool                   `protobuf:"varint,171,opt,name=resolved,proto3" json:"resolved,omitempty"`    // something was submitted for a member after the group had failed
+	EndedBy       string                 `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`     // the person who cancelled it, or ended its deploy in progress
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2791,7 +3057,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2804,7 +3070,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Group) GetId() string {
@@ -2884,12 +3150,33 @@ func (x *Group) GetActor() string {
 	return ""
 }
 
+func (x *Group) GetFailedJob() string {
+	if x != nil {
+		return x.FailedJob
+	}
+	return ""
+}
+
+func (x *Group) GetResolved() bool {
+	if x != nil {
+		return x.Resolved
+	}
+	return false
+}
+
+func (x *Group) GetEndedBy() string {
+	if x != nil {
+		return x.EndedBy
+	}
+	return ""
+}
+
 type GroupMember struct {
 	state           protoimpl.MessageState  `protogen:"open.v1"`
 	Job             string                  `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Spec            []byte                  `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"` // canonical JSON, until its deploy begins
 	Deploy          uint32                  `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
-	Back            uint32                  `protobuf:"varint,4,opt,name=back,proto3" json:"back,omitempty"`         // the job's stable deploy before the group; 0: none
+	Back            uint32                  `protobuf:"varint,4,opt,name=back,proto3" json:"back,omitempty"`         // the deploy that a rollback of the group returns to; 0: none
 	Rollback        uint32                  `protobuf:"varint,5,opt,name=rollback,proto3" json:"rollback,omitempty"` // deploy that undid it
 	Reason          string                  `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Began           bool                    `protobuf:"varint,7,opt,name=began,proto3" json:"began,omitempty"`
@@ -2899,13 +3186,21 @@ type GroupMember struct {
 	Signatures      []byte                  `protobuf:"bytes,11,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                            // JSON of a list of api.Signature, until then
 	CheckedTasks    map[string]*CheckedTask `protobuf:"bytes,12,rep,name=checked_tasks,json=parts,proto3" json:"checked_tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of a workflow, by task, until then
 	ScaleBefore     *ScaleSnapshot          `protobuf:"bytes,13,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
+	BasedOn         uint64                  `protobuf:"varint,150,opt,name=based_on,proto3" json:"based_on,omitempty"`          // the revision that the group gave the job's intent; 0 from a release without intents
+	SupersededBy    string                  `protobuf:"bytes,151,opt,name=superseded_by,proto3" json:"superseded_by,omitempty"` // a later submission, such as "a deploy by ann"
+	Digest          string                  `protobuf:"bytes,152,opt,name=digest,proto3" json:"digest,omitempty"`               // of spec
+	Created         bool                    `protobuf:"varint,153,opt,name=created,proto3" json:"created,omitempty"`            // the job did not exist before the group
+	Unchanged       bool                    `protobuf:"varint,154,opt,name=unchanged,proto3" json:"unchanged,omitempty"`        // the job had the spec when the group was submitted
+	Inherited       bool                    `protobuf:"varint,155,opt,name=inherited,proto3" json:"inherited,omitempty"`        // a replaced group has changed the job; deploy is that group's until this one makes its own
+	Removed         bool                    `protobuf:"varint,156,opt,name=removed,proto3" json:"removed,omitempty"`            // by the group's rollback
+	RollbackFailed  bool                    `protobuf:"varint,157,opt,name=rollback_failed,proto3" json:"rollback_failed,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3212,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3225,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -3024,6 +3319,62 @@ func (x *GroupMember) GetScaleBefore() *ScaleSnapshot {
 	return nil
 }
 
+func (x *GroupMember) GetBasedOn() uint64 {
+	if x != nil {
+		return x.BasedOn
+	}
+	return 0
+}
+
+func (x *GroupMember) GetSupersededBy() string {
+	if x != nil {
+		return x.SupersededBy
+	}
+	return ""
+}
+
+func (x *GroupMember) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *GroupMember) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
+func (x *GroupMember) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+func (x *GroupMember) GetInherited() bool {
+	if x != nil {
+		return x.Inherited
+	}
+	return false
+}
+
+func (x *GroupMember) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+func (x *GroupMember) GetRollbackFailed() bool {
+	if x != nil {
+		return x.RollbackFailed
+	}
+	return false
+}
+
 // CheckedTask holds the results of the image and signature checks of a workflow task before its deploy.
 type CheckedTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3035,7 +3386,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3398,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3411,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -3130,7 +3481,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3142,7 +3493,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3506,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Run) GetJob() string {
@@ -3472,7 +3823,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3835,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3848,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -3540,7 +3891,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3552,7 +3903,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3565,7 +3916,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -3595,7 +3946,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3607,7 +3958,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3620,7 +3971,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -3672,7 +4023,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +4035,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +4048,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -3788,7 +4139,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3800,7 +4151,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3813,7 +4164,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -3851,7 +4202,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +4214,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +4227,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Parent) GetJob() string {
@@ -3932,7 +4283,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3944,7 +4295,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3957,7 +4308,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -4028,7 +4379,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4040,7 +4391,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4053,7 +4404,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -4091,7 +4442,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4103,7 +4454,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4116,7 +4467,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Estimate) GetJob() string {
@@ -4262,7 +4613,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4274,7 +4625,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4287,7 +4638,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Task) GetId() string {
@@ -4975,7 +5326,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5338,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5351,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -5041,7 +5392,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5053,7 +5404,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5066,7 +5417,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -5088,7 +5439,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5100,7 +5451,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5113,7 +5464,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -5157,7 +5508,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5169,7 +5520,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5182,7 +5533,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -5241,7 +5592,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5604,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5617,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Event) GetType() string {
@@ -5446,7 +5797,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5809,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5822,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Audit) GetOperation() string {
@@ -5540,7 +5891,7 @@ type TaskWaits struct {
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5552,7 +5903,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5565,7 +5916,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskWaits) GetWasServing() bool {
@@ -5628,7 +5979,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5640,7 +5991,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5653,7 +6004,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -5689,7 +6040,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xb1\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xf5\x03\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -5703,7 +6054,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12.\n" +
 	"\x05trust\x18\t \x01(\v2\x18.perigee.record.v1.TrustR\x05trust\x12\x1c\n" +
 	"\tattention\x18n \x03(\tR\tattention\x121\n" +
-	"\x06outage\x18d \x01(\v2\x19.perigee.record.v1.OutageR\x06outage\"\xa0\x01\n" +
+	"\x06outage\x18d \x01(\v2\x19.perigee.record.v1.OutageR\x06outage\x12B\n" +
+	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\"\xa0\x01\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\"\n" +
 	"\flast_loss_at\x18\x02 \x01(\x03R\flast_loss_at\x12\x16\n" +
@@ -5719,7 +6071,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xe1\f\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xf9\x0e\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -5765,11 +6117,34 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
 	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_through\x12W\n" +
 	"\x10failing_sidecars\x18} \x03(\v2+.perigee.record.v1.Job.FailingSidecarsEntryR\x10failing_sidecars\x12(\n" +
-	"\x0fdependency_wait\x18~ \x01(\tR\x0fdependency_wait\x1af\n" +
+	"\x0fdependency_wait\x18~ \x01(\tR\x0fdependency_wait\x122\n" +
+	"\x06intent\x18\x96\x01 \x01(\v2\x19.perigee.record.v1.IntentR\x06intent\x12X\n" +
+	"\x10rejected_secrets\x18\xa0\x01 \x03(\v2+.perigee.record.v1.Job.RejectedSecretsEntryR\x10rejected_secrets\x12!\n" +
+	"\vsecret_wait\x18\xa1\x01 \x01(\tR\vsecret_wait\x1af\n" +
 	"\x14FailingSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
-	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01B\x15\n" +
-	"\x13_declared_instances\"+\n" +
+	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01\x1ae\n" +
+	"\x14RejectedSecretsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
+	"\x05value\x18\x02 \x01(\v2!.perigee.record.v1.RejectedSecretR\x05value:\x028\x01B\x15\n" +
+	"\x13_declared_instances\"\x8d\x01\n" +
+	"\x06Intent\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
+	"\tsubmitted\x18\x02 \x01(\x04R\tsubmitted\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\x0e\n" +
+	"\x02at\x18\x05 \x01(\x03R\x02at\x12\x15\n" +
+	"\x05actor\x18\xa0\x01 \x01(\tR\x05actor\"D\n" +
+	"\n" +
+	"RemovedJob\x12\x1a\n" +
+	"\bkey_hash\x18\x01 \x01(\x06R\bkey_hash\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\x9c\x01\n" +
+	"\x0eRejectedSecret\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
+	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x12\x16\n" +
+	"\x06undone\x18\x03 \x01(\bR\x06undone\x12\x1c\n" +
+	"\tkept_name\x18\x04 \x01(\tR\tkept_name\x12\"\n" +
+	"\fkept_version\x18\x05 \x01(\rR\fkept_version\"+\n" +
 	"\x0fInstanceNumbers\x12\x18\n" +
 	"\anumbers\x18\x01 \x03(\rR\anumbers\"\x85\x02\n" +
 	"\aScaling\x124\n" +
@@ -5811,7 +6186,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\xda\a\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\x90\b\n" +
 	"\x06Deploy\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
@@ -5842,7 +6217,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"signatures\x12G\n" +
 	"\ftask_deploys\x18\x19 \x03(\v2*.perigee.record.v1.Deploy.TaskDeploysEntryR\x05parts\x124\n" +
 	"\x06before\x18\x1a \x01(\v2\x1c.perigee.record.v1.BeforeRunR\x06before\x12&\n" +
-	"\x0ehealth_skipped\x18\x1b \x01(\bR\x0ehealth_skipped\x1a8\n" +
+	"\x0ehealth_skipped\x18\x1b \x01(\bR\x0ehealth_skipped\x12\x1b\n" +
+	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x12\x17\n" +
+	"\x06origin\x18\xa0\x01 \x01(\rR\x06origin\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -5928,7 +6305,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
-	"\x10_instances_after\"\xb2\x03\n" +
+	"\x10_instances_after\"\x8d\x04\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -5943,11 +6320,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bended_at\x18\t \x01(\x03R\bended_at\x12\x18\n" +
 	"\areplace\x18\n" +
 	" \x01(\bR\areplace\x12\x14\n" +
-	"\x05actor\x18\v \x01(\tR\x05actor\x1a8\n" +
+	"\x05actor\x18\v \x01(\tR\x05actor\x12\x1f\n" +
+	"\n" +
+	"failed_job\x18\xaa\x01 \x01(\tR\n" +
+	"failed_job\x12\x1b\n" +
+	"\bresolved\x18\xab\x01 \x01(\bR\bresolved\x12\x1b\n" +
+	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x06\n" +
 	"\vGroupMember\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x16\n" +
@@ -5964,7 +6346,15 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"signatures\x18\v \x01(\fR\n" +
 	"signatures\x12N\n" +
 	"\rchecked_tasks\x18\f \x03(\v20.perigee.record.v1.GroupMember.CheckedTasksEntryR\x05parts\x12D\n" +
-	"\fscale_before\x18\r \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x1a_\n" +
+	"\fscale_before\x18\r \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x12\x1b\n" +
+	"\bbased_on\x18\x96\x01 \x01(\x04R\bbased_on\x12%\n" +
+	"\rsuperseded_by\x18\x97\x01 \x01(\tR\rsuperseded_by\x12\x17\n" +
+	"\x06digest\x18\x98\x01 \x01(\tR\x06digest\x12\x19\n" +
+	"\acreated\x18\x99\x01 \x01(\bR\acreated\x12\x1d\n" +
+	"\tunchanged\x18\x9a\x01 \x01(\bR\tunchanged\x12\x1d\n" +
+	"\tinherited\x18\x9b\x01 \x01(\bR\tinherited\x12\x19\n" +
+	"\aremoved\x18\x9c\x01 \x01(\bR\aremoved\x12)\n" +
+	"\x0frollback_failed\x18\x9d\x01 \x01(\bR\x0frollback_failed\x1a_\n" +
 	"\x11CheckedTasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
 	"\x05value\x18\x02 \x01(\v2\x1e.perigee.record.v1.CheckedTaskR\x05value:\x028\x01\"C\n" +
@@ -6377,7 +6767,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -6395,128 +6785,136 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Outage)(nil),          // 13: perigee.record.v1.Outage
 	(*Leader)(nil),          // 14: perigee.record.v1.Leader
 	(*Job)(nil),             // 15: perigee.record.v1.Job
-	(*InstanceNumbers)(nil), // 16: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 17: perigee.record.v1.Scaling
-	(*Stopwatch)(nil),       // 18: perigee.record.v1.Stopwatch
-	(*ScaleSnapshot)(nil),   // 19: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 20: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 21: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 22: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 23: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 24: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 25: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 26: perigee.record.v1.Rollout
-	(*Group)(nil),           // 27: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 28: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 29: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 30: perigee.record.v1.Run
-	(*RunResources)(nil),    // 31: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 32: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 33: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 34: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 35: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 36: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 37: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 38: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 39: perigee.record.v1.Estimate
-	(*Task)(nil),            // 40: perigee.record.v1.Task
-	(*Retry)(nil),           // 41: perigee.record.v1.Retry
-	(*Timeline)(nil),        // 42: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 43: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 44: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 45: perigee.record.v1.Event
-	(*Audit)(nil),           // 46: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 47: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 48: perigee.record.v1.Probation
-	nil,                     // 49: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 50: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 51: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 52: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 53: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 54: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 55: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 56: perigee.record.v1.Group.LinksEntry
-	nil,                     // 57: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 58: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 59: perigee.record.v1.Run.EnvEntry
-	nil,                     // 60: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 61: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 62: perigee.record.v1.Restored
-	(*Trust)(nil),           // 63: perigee.record.v1.Trust
-	(*Results)(nil),         // 64: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 65: perigee.record.v1.ArtifactMethod
+	(*Intent)(nil),          // 16: perigee.record.v1.Intent
+	(*RemovedJob)(nil),      // 17: perigee.record.v1.RemovedJob
+	(*RejectedSecret)(nil),  // 18: perigee.record.v1.RejectedSecret
+	(*InstanceNumbers)(nil), // 19: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 20: perigee.record.v1.Scaling
+	(*Stopwatch)(nil),       // 21: perigee.record.v1.Stopwatch
+	(*ScaleSnapshot)(nil),   // 22: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 23: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 24: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 25: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 26: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 27: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 28: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 29: perigee.record.v1.Rollout
+	(*Group)(nil),           // 30: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 31: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 32: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 33: perigee.record.v1.Run
+	(*RunResources)(nil),    // 34: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 35: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 36: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 37: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 38: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 39: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 40: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 41: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 42: perigee.record.v1.Estimate
+	(*Task)(nil),            // 43: perigee.record.v1.Task
+	(*Retry)(nil),           // 44: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 45: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 46: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 47: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 48: perigee.record.v1.Event
+	(*Audit)(nil),           // 49: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 50: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 51: perigee.record.v1.Probation
+	nil,                     // 52: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 53: perigee.record.v1.Job.RejectedSecretsEntry
+	nil,                     // 54: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 55: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 56: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 57: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 58: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 59: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 60: perigee.record.v1.Group.LinksEntry
+	nil,                     // 61: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 62: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 63: perigee.record.v1.Run.EnvEntry
+	nil,                     // 64: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 65: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 66: perigee.record.v1.Restored
+	(*Trust)(nil),           // 67: perigee.record.v1.Trust
+	(*Results)(nil),         // 68: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 69: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	11, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	62, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	63, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	66, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	67, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
 	13, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
-	23, // 5: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	22, // 6: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	21, // 7: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	64, // 8: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	20, // 9: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	17, // 10: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	49, // 11: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	2,  // 12: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	18, // 13: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	23, // 14: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 15: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 16: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 17: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 18: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	50, // 19: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	51, // 20: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	52, // 21: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	25, // 22: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 23: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 24: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	53, // 25: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	54, // 26: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 27: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	55, // 28: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	19, // 29: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	18, // 30: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 31: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	28, // 32: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	56, // 33: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	57, // 34: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	19, // 35: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 36: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	58, // 37: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	59, // 38: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	31, // 39: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	36, // 40: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	37, // 41: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	32, // 42: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	33, // 43: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 44: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	34, // 45: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	35, // 46: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 47: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	38, // 48: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 49: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 50: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	60, // 51: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	47, // 52: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	43, // 53: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 54: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	65, // 55: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	41, // 56: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	43, // 57: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 58: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	46, // 59: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	31, // 60: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	48, // 61: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	61, // 62: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	16, // 63: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	29, // 64: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	17, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
+	26, // 6: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	25, // 7: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	24, // 8: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	68, // 9: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	23, // 10: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	20, // 11: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	52, // 12: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	16, // 13: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
+	53, // 14: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	2,  // 15: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	21, // 16: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	26, // 17: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 18: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 19: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 20: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 21: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	54, // 22: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	55, // 23: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	56, // 24: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	28, // 25: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 26: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 27: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	57, // 28: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	58, // 29: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 30: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	59, // 31: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	22, // 32: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	21, // 33: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 34: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	31, // 35: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	60, // 36: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	61, // 37: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	22, // 38: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 39: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	62, // 40: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	63, // 41: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	34, // 42: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	39, // 43: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	40, // 44: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	35, // 45: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	36, // 46: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 47: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	37, // 48: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	38, // 49: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 50: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	41, // 51: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 52: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	8,  // 53: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	64, // 54: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	50, // 55: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	46, // 56: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 57: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	69, // 58: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	44, // 59: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	46, // 60: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 61: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	49, // 62: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	34, // 63: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	51, // 64: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	65, // 65: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	19, // 66: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	18, // 67: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	32, // 68: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -6528,18 +6926,18 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[5].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[9].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[16].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[21].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[30].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[37].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[12].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[19].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[24].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[33].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[40].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   52,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

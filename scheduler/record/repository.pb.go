@@ -42,6 +42,9 @@ type Repository struct {
 	Suspect       string            `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`                // ID of the commit for which the repository was quarantined after such an end
 	Pools         []*RepositoryPool `protobuf:"bytes,13,rep,name=pools,proto3" json:"pools,omitempty"`                    // by name
 	Ignored       []string          `protobuf:"bytes,14,rep,name=ignored,proto3" json:"ignored,omitempty"`                // the first files and links of commit that were left out, each with the reason
+	// The definitions of jobs that have been read but not deployed, by a prefix of RepositoryJob.digest, each with the
+	// job's intent revision when it was first read.
+	Pending       map[uint64]uint64 `protobuf:"bytes,15,rep,name=pending,proto3" json:"pending,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +173,13 @@ func (x *Repository) GetPools() []*RepositoryPool {
 func (x *Repository) GetIgnored() []string {
 	if x != nil {
 		return x.Ignored
+	}
+	return nil
+}
+
+func (x *Repository) GetPending() map[uint64]uint64 {
+	if x != nil {
+		return x.Pending
 	}
 	return nil
 }
@@ -308,8 +318,13 @@ type RepositoryJob struct {
 	Gone   bool                   `protobuf:"varint,7,opt,name=gone,proto3" json:"gone,omitempty"` // no longer in the repository
 	// Prefixes of Deploy.digest that match the file: that of its own spec, and that of an equivalent one which the job
 	// already had. Empty in records of earlier versions.
-	Specs         []uint64 `protobuf:"fixed64,8,rep,packed,name=specs,proto3" json:"specs,omitempty"`
-	Instances     *uint32  `protobuf:"varint,9,opt,name=instances,proto3,oneof" json:"instances,omitempty"` // if the file sets them
+	Specs     []uint64 `protobuf:"fixed64,8,rep,packed,name=specs,proto3" json:"specs,omitempty"`
+	Instances *uint32  `protobuf:"varint,9,opt,name=instances,proto3,oneof" json:"instances,omitempty"` // if the file sets them
+	Overtaken bool     `protobuf:"varint,10,opt,name=overtaken,proto3" json:"overtaken,omitempty"`      // not deployed, since somebody changed the job while the commit waited
+	HeldBack  bool     `protobuf:"varint,11,opt,name=held_back,proto3" json:"held_back,omitempty"`      // not deployed, since another job of its file was overtaken
+	// Core sets these two, unless the group has succeeded.
+	Outcome       *GroupOutcome `protobuf:"bytes,12,opt,name=outcome,proto3" json:"outcome,omitempty"`  // once the group is no longer kept
+	Removed       bool          `protobuf:"varint,13,opt,name=removed,proto3" json:"removed,omitempty"` // a person has removed the job since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -407,6 +422,103 @@ func (x *RepositoryJob) GetInstances() uint32 {
 	return 0
 }
 
+func (x *RepositoryJob) GetOvertaken() bool {
+	if x != nil {
+		return x.Overtaken
+	}
+	return false
+}
+
+func (x *RepositoryJob) GetHeldBack() bool {
+	if x != nil {
+		return x.HeldBack
+	}
+	return false
+}
+
+func (x *RepositoryJob) GetOutcome() *GroupOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
+func (x *RepositoryJob) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+// GroupOutcome is how a deploy group has ended for one of its jobs.
+type GroupOutcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         int32                  `protobuf:"varint,1,opt,name=state,proto3" json:"state,omitempty"` // a DeployState
+	EndedByPerson bool                   `protobuf:"varint,2,opt,name=ended_by_person,proto3" json:"ended_by_person,omitempty"`
+	LeftMissing   bool                   `protobuf:"varint,3,opt,name=left_missing,proto3" json:"left_missing,omitempty"` // the job is new, and the group has not reached it or has removed it again
+	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,proto3" json:"created_at,omitempty"`     // of the group
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupOutcome) Reset() {
+	*x = GroupOutcome{}
+	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupOutcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupOutcome) ProtoMessage() {}
+
+func (x *GroupOutcome) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupOutcome.ProtoReflect.Descriptor instead.
+func (*GroupOutcome) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *GroupOutcome) GetState() int32 {
+	if x != nil {
+		return x.State
+	}
+	return 0
+}
+
+func (x *GroupOutcome) GetEndedByPerson() bool {
+	if x != nil {
+		return x.EndedByPerson
+	}
+	return false
+}
+
+func (x *GroupOutcome) GetLeftMissing() bool {
+	if x != nil {
+		return x.LeftMissing
+	}
+	return false
+}
+
+func (x *GroupOutcome) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
 // RepositoryPool is a pool that the repository declares, or declared.
 type RepositoryPool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -422,7 +534,7 @@ type RepositoryPool struct {
 
 func (x *RepositoryPool) Reset() {
 	*x = RepositoryPool{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	mi := &file_scheduler_record_repository_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +546,7 @@ func (x *RepositoryPool) String() string {
 func (*RepositoryPool) ProtoMessage() {}
 
 func (x *RepositoryPool) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	mi := &file_scheduler_record_repository_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +559,7 @@ func (x *RepositoryPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepositoryPool.ProtoReflect.Descriptor instead.
 func (*RepositoryPool) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{4}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RepositoryPool) GetName() string {
@@ -496,7 +608,7 @@ var File_scheduler_record_repository_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\n" +
-	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xaf\x04\n" +
+	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xb1\x05\n" +
 	"\n" +
 	"Repository\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -513,7 +625,11 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x0echecking_epoch\x18\v \x01(\x04R\x0echecking_epoch\x12\x18\n" +
 	"\asuspect\x18\f \x01(\tR\asuspect\x127\n" +
 	"\x05pools\x18\r \x03(\v2!.perigee.record.v1.RepositoryPoolR\x05pools\x12\x18\n" +
-	"\aignored\x18\x0e \x03(\tR\aignored\"?\n" +
+	"\aignored\x18\x0e \x03(\tR\aignored\x12D\n" +
+	"\apending\x18\x0f \x03(\v2*.perigee.record.v1.Repository.PendingEntryR\apending\x1a:\n" +
+	"\fPendingEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"?\n" +
 	"\x11RepositoryProblem\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06scopes\x18\x02 \x03(\tR\x06scopes\"Z\n" +
@@ -521,7 +637,7 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xee\x01\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xff\x02\n" +
 	"\rRepositoryJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x16\n" +
@@ -531,9 +647,21 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x05group\x18\x06 \x01(\tR\x05group\x12\x12\n" +
 	"\x04gone\x18\a \x01(\bR\x04gone\x12\x14\n" +
 	"\x05specs\x18\b \x03(\x06R\x05specs\x12!\n" +
-	"\tinstances\x18\t \x01(\rH\x00R\tinstances\x88\x01\x01B\f\n" +
+	"\tinstances\x18\t \x01(\rH\x00R\tinstances\x88\x01\x01\x12\x1c\n" +
+	"\tovertaken\x18\n" +
+	" \x01(\bR\tovertaken\x12\x1c\n" +
+	"\theld_back\x18\v \x01(\bR\theld_back\x129\n" +
+	"\aoutcome\x18\f \x01(\v2\x1f.perigee.record.v1.GroupOutcomeR\aoutcome\x12\x18\n" +
+	"\aremoved\x18\r \x01(\bR\aremovedB\f\n" +
 	"\n" +
 	"_instances\"\x92\x01\n" +
+	"\fGroupOutcome\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\x05R\x05state\x12(\n" +
+	"\x0fended_by_person\x18\x02 \x01(\bR\x0fended_by_person\x12\"\n" +
+	"\fleft_missing\x18\x03 \x01(\bR\fleft_missing\x12\x1e\n" +
+	"\n" +
+	"created_at\x18\x04 \x01(\x03R\n" +
+	"created_at\"\x92\x01\n" +
 	"\x0eRepositoryPool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x16\n" +
@@ -554,25 +682,29 @@ func file_scheduler_record_repository_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_repository_proto_rawDescData
 }
 
-var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_scheduler_record_repository_proto_goTypes = []any{
 	(*Repository)(nil),        // 0: perigee.record.v1.Repository
 	(*RepositoryProblem)(nil), // 1: perigee.record.v1.RepositoryProblem
 	(*Commit)(nil),            // 2: perigee.record.v1.Commit
 	(*RepositoryJob)(nil),     // 3: perigee.record.v1.RepositoryJob
-	(*RepositoryPool)(nil),    // 4: perigee.record.v1.RepositoryPool
+	(*GroupOutcome)(nil),      // 4: perigee.record.v1.GroupOutcome
+	(*RepositoryPool)(nil),    // 5: perigee.record.v1.RepositoryPool
+	nil,                       // 6: perigee.record.v1.Repository.PendingEntry
 }
 var file_scheduler_record_repository_proto_depIdxs = []int32{
 	2, // 0: perigee.record.v1.Repository.commit:type_name -> perigee.record.v1.Commit
 	3, // 1: perigee.record.v1.Repository.jobs:type_name -> perigee.record.v1.RepositoryJob
 	2, // 2: perigee.record.v1.Repository.failing:type_name -> perigee.record.v1.Commit
 	1, // 3: perigee.record.v1.Repository.problems:type_name -> perigee.record.v1.RepositoryProblem
-	4, // 4: perigee.record.v1.Repository.pools:type_name -> perigee.record.v1.RepositoryPool
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5, // 4: perigee.record.v1.Repository.pools:type_name -> perigee.record.v1.RepositoryPool
+	6, // 5: perigee.record.v1.Repository.pending:type_name -> perigee.record.v1.Repository.PendingEntry
+	4, // 6: perigee.record.v1.RepositoryJob.outcome:type_name -> perigee.record.v1.GroupOutcome
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_repository_proto_init() }
@@ -587,7 +719,7 @@ func file_scheduler_record_repository_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_repository_proto_rawDesc), len(file_scheduler_record_repository_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

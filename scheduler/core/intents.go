@@ -1,0 +1,150 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/intent"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file records what people submit for a job, and applies package intent to delayed writes.
+
+func (s *state) intentOf(key string) *record.Intent {
+	var rec *record.Job
+	if j := s.jobByKey[key]; j != nil {
+		rec = j.rec
+	}
+	return intent.Of(key, rec, s.deployGroups.records)
+}
+
+// nextIntent returns the intent that a submission gives a job, which need not exist.
+func (s *state) nextIntent(key, kind, by string) *record.Intent {
+	return intent.Submit(s.intentOf(key), kind, by, s.now)
+}
+
+// setIntent records an intent, and lets the job's groups notice it.
+func (s *state) setIntent(key string, next *record.Intent) {
+	if j := s.jobByKey[key]; j != nil {
+		s.editJob(j).Intent = next
+	}
+	s.touchGroupsOf(key)
+}
+
+// checkIntent judges a write. Without basedOn, it is not delayed, and so is the newest intent.
+func (s *state) checkIntent(key string, basedOn *uint64) intent.Verdict {
+	if basedOn == nil {
+		return intent.Verdict{}
+	}
+	return intent.Check(s.intentOf(key), *basedOn)
+}
+
+func supersededError(key string, v intent.Verdict) *Error {
+	return &Error{Kind: Superseded,
+		Detail: fmt.Sprintf("%s has a newer change, %s, so nothing was changed", key, v.SupersededBy)}
+}
+
+// rejectSuperseded returns an error if a delayed spec would undo a later submission.
+func (ds *deploys) rejectSuperseded(admitted *admit.Job, v intent.Verdict) *Error {
+	if v.SupersededBy == "" {
+		return nil
+	}
+	if j := ds.jobByKey[admitted.Key()]; ds.hasSpec(admitted) && !ds.awaitsGroup(j) {
+		return nil
+	}
+	return supersededError(admitted.Key(), v)
+}
+
+// hasSpec reports whether deploying a spec would change nothing.
+func (ds *deploys) hasSpec(admitted *admit.Job) bool {
+	j, root := ds.jobByKey[admitted.Key()], admitted.Root()
+	if j == nil || j.rec.Removing || j.isMixed() || j.changesInstances(admitted) {
+		return false
+	}
+	return equalExceptInstances(j.requested().class.unit, root) && !ds.needsMirrorDeploy(admitted, root)
+}
+
+// changesInstances reports whether a spec has another number of instances than the job has for good.
+func (j *job) changesInstances(admitted *admit.Job) bool {
+	n := admitted.Spec().Instances
+	return n != nil && *n != j.permanentInstances()
+}
+
+// permanentInstances returns the number of instances without a temporary scale.
+func (j *job) permanentInstances() int {
+	if timed := j.rec.TimedScale(); timed != nil {
+		return int(timed.Instances)
+	}
+	return int(j.rec.Instances)
+}
+
+// submitJob executes a user's PutJob.
+func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
+	key := op.Job.Key()
+	verdict := ds.checkIntent(key, op.BasedOn)
+	if err := ds.rejectSuperseded(op.Job, verdict); err != nil {
+		return Result{}, err
+	}
+	op.keepsInstances = verdict.KeepsInstances && ds.jobByKey[key] != nil && ds.jobByKey[key].changesInstances(op.Job)
+	next := ds.nextIntent(key, intent.Deploy, by)
+	result, err := ds.putJob(op, admit.Deploy, ds.actor)
+	if err != nil {
+		return Result{}, err
+	}
+	j := ds.jobByKey[key]
+	if op.keepsInstances {
+		result.Warnings = append(result.Warnings, key+" "+j.describeKeptInstances())
+	}
+	r := j.activeRollout()
+	repeatsDeploy := r != nil && r.deploy == j.requested() && !r.deploy.rec.IsRestart() && !op.Supersede
+	if result.Changed || !repeatsDeploy {
+		result.Warnings = append(result.Warnings, ds.groupWarnings(key)...)
+		ds.setIntent(key, next)
+	}
+	return result, nil
+}
+
+func (j *job) describeKeptInstances() string {
+	return fmt.Sprintf("keeps instances: %d, since it was scaled in the meantime", j.permanentInstances())
+}
+
+// submitRollback executes a user's RollBack.
+func (ds *deploys) submitRollback(j *job, op RollBack, by string) (Result, *Error) {
+	key, r := j.rec.Key, j.inProgress()
+	if verdict := ds.checkIntent(key, op.BasedOn); verdict.SupersededBy != "" {
+		return Result{}, supersededError(key, verdict)
+	}
+	result, err := ds.rollBack(j, op, ds.actor)
+	if err != nil {
+		return Result{}, err
+	}
+	next := ds.nextIntent(key, intent.Rollback, by)
+	if reversesDeploy := r != nil && !result.Began; reversesDeploy {
+		if g := ds.groupDeploying(r.deploy); g != nil { // it fails the group, like a cancel
+			ds.editGroup(g).Member(key).BasedOn = next.Revision
+		}
+	} else {
+		result.Warnings = append(result.Warnings, ds.groupWarnings(key)...)
+	}
+	ds.setIntent(key, next)
+	return result, nil
+}
+
+// recordEndedBy records that a person is cancelling or reversing a deploy, so that no group deploys its spec again.
+func (s *state) recordEndedBy(d *deploy, actor string) {
+	s.editDeploy(d).EndedBy = actor
+	if d.rec.IsRestart() {
+		return
+	}
+	if g := s.groupDeploying(d); g != nil && !d.rec.State.Terminal() {
+		s.editGroup(g).EndedBy = actor
+	}
+	for _, g := range s.deployGroups.activeWith(d.rec.Job) {
+		m := g.rec.Member(d.rec.Job)
+		wouldRepeat := g.rec.State == deployInProgress && !m.Began && m.Digest == d.rec.Digest
+		if wouldRepeat && m.SupersededBy == "" {
+			s.editGroup(g).Member(d.rec.Job).SupersededBy = "a cancel by " + actor
+			s.touchGroupsOf(d.rec.Job)
+		}
+	}
+}

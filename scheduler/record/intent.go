@@ -1,0 +1,20 @@
+package record
+
+// IntentRevision returns the revision of a job's intent, or 0 if j is nil. Releases without intents have recorded only
+// the job's creation.
+func (j *Job) IntentRevision() uint64 {
+	if j.GetIntent() == nil {
+		return uint64(j.GetCreatedAt())
+	}
+	return j.Intent.Revision
+}
+
+// Member returns the member for a job, or nil.
+func (g *Group) Member(job string) *GroupMember {
+	for _, m := range g.Members {
+		if m.Job == job {
+			return m
+		}
+	}
+	return nil
+}
