@@ -252,9 +252,9 @@ func (d *decoder) decodeScalar(n *Node, v reflect.Value, path string) {
 			return
 		}
 		v.SetInt(i)
-	case reflect.Uint32:
+	case reflect.Uint32, reflect.Uint64:
 		text, ok := n.Whole()
-		u, err := strconv.ParseUint(text, 10, 32)
+		u, err := strconv.ParseUint(text, 10, v.Type().Bits())
 		if !ok || err != nil {
 			d.failType(n, path, "a whole number from 0")
 			return
