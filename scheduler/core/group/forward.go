@@ -11,11 +11,11 @@ import (
 
 // nextForward deploys the next member once the one before has succeeded.
 func nextForward(g *record.Group, members []Member) Action {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.Began && m.Latest.isRunning() }) {
+		return Action{}
+	}
 	for i, m := range members {
-		switch {
-		case m.Began && m.Latest.isRunning():
-			return Action{}
-		case m.Began && m.Latest.hasFailed():
+		if m.Began && m.Latest.hasFailed() {
 			return afterFailure(g, members, i)
 		}
 	}

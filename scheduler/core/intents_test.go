@@ -1,0 +1,48 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPause_ForAWhileEndsNoIndefinitePause(t *testing.T) {
+	c := newStorageCluster(t, 1)
+	c.must(c.service(frontend, 1))
+	c.must(PauseJob{Job: frontend, Reason: "incident"})
+	c.must(PauseJob{Job: frontend, Reason: "backup", Until: c.now + minute})
+	c.run(70)
+	require.Empty(t, c.ready(frontend))
+	require.Equal(t, "incident", c.jobRecord(frontend).PauseReason)
+}
+
+func TestIfMatch_DoesNotMatchARecreatedJob(t *testing.T) {
+	for removedSince, matches := range map[int]bool{maxRemovedJobs - 1: false, maxRemovedJobs: true} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(frontend, 1))
+		seen := c.jobRecord(frontend).Revision
+		c.must(RemoveJob{Job: frontend})
+		for i := range removedSince {
+			job := fmt.Sprint("web/prod/job-", i)
+			c.submit(c.put("batch", job, 1))
+			c.submit(RemoveJob{Job: job})
+		}
+		c.failOver()
+		c.must(c.service(frontend, 2))
+		require.Equal(t, matches, c.try(PauseJob{Job: frontend, IfMatch: &seen}) == "")
+	}
+}
+
+func TestDelayedDeploy_IgnoresOverridesAndLetsThemExpire(t *testing.T) {
+	c := newStorageCluster(t, 1)
+	c.must(c.service(frontend, 1, `"instances":1`))
+	op := c.service(frontend, 2, `"instances":1`)
+	op.BasedOn = new(c.jobRecord(frontend).IntentRevision())
+	c.must(Bounce{Job: frontend})
+	c.must(ScaleJob{Job: frontend, Instances: 2, Until: c.now + 2*minute})
+	c.must(op)
+	require.Equal(t, []uint32{3, 3}, c.servedDeploys(frontend))
+	c.run(120)
+	require.Equal(t, []uint32{3}, c.servedDeploys(frontend))
+}
