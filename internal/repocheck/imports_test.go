@@ -80,6 +80,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 // withinCore lists the only imports of core's packages by its subpackages.
 var withinCore = map[string][]string{
 	"scheduler/core/admit":     {"scheduler/core/flow", "scheduler/core/interval", "scheduler/core/placement"},
+	"scheduler/core/group":     {"scheduler/core/steps"},
 	"scheduler/core/instance":  {"scheduler/core/reconcile"},
 	"scheduler/core/reconcile": {"scheduler/core/disruption"},
 	"scheduler/core/rerun":     {"scheduler/core", "scheduler/core/flow"},

@@ -148,7 +148,7 @@ func firstTier(p testPackage) testtier.Tier {
 }
 
 func hasRaceDetector(p testPackage, tier testtier.Tier) bool {
-	if p.dir == guarantees {
+	if strings.HasPrefix(p.dir, guarantees) {
 		return false
 	}
 	switch tier {
