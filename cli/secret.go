@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -102,9 +103,12 @@ func (a *app) writeSecret(cmd *cobra.Command, c *client.Client, name string, r a
 		a.printf("Stored %s (version %d).\n", name, written.Version)
 		var deployed, later []string
 		for _, u := range written.Users {
-			if u.Deploys {
+			switch {
+			case u.Waits != "":
+				a.printf("It is not deployed to %s yet: %s.\n", u.Job, u.Waits)
+			case u.Deploys:
 				deployed = append(deployed, u.Job)
-			} else {
+			default:
 				later = append(later, u.Job)
 			}
 		}
@@ -199,7 +203,7 @@ func secretShowCommand(a *app) *cobra.Command {
 					func(u api.SecretUser) []string {
 						delivery := "at start"
 						if u.Deploys {
-							delivery = "deployed"
+							delivery = cmp.Or(u.Waits, "deployed")
 						}
 						return []string{u.Job, strings.Join(u.Fields, ", "), versionsText(u.Versions), delivery}
 					})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/rotation"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -43,7 +44,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), downgradeWarnings, ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
-			ds.newStayCheck().warnings(j, cl), steps.HealthSkipWarnings(j.rec, cl.spec))
+			ds.newStayCheck().warnings(j, cl), steps.HealthSkipWarnings(j.rec, cl.spec), result.Warnings)
 		if j.rollout != nil && j.rollout.rec.StopsFirst {
 			result.Warnings = append(result.Warnings, steps.InheritedStopFirstWarning)
 		}
@@ -128,7 +129,9 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 		ds.runs.decideCron(j) // by the old schedule
 	}
+	secrets := ds.rotationOf(j).ForSpec(ds.rolledOutSecrets(p.class))
 	d := ds.addDeploy(p.class, op.Notes, actor)
+	d.rec.Secrets = secrets.Pins()
 	ds.deployTaskJobs(j, d, tasks, op, actor)
 	var old *api.Spec
 	if created {
@@ -158,6 +161,7 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	}
 	result := ds.bumpRevision(j)
 	result.Created, result.Began = created, true
+	result.Warnings = secrets.Warnings()
 	return result
 }
 
@@ -223,8 +227,7 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 	j, d := cl.job, cl.deploy
 	d.class = cl
 	d.rec.Author, d.rec.Message, d.rec.Links = cmp.Or(notes.Author, actor), notes.Message, notes.Links
-	d.rec.From, d.rec.CreatedAt, d.rec.State, d.rec.Secrets = j.rec.Deploy, ds.now, deployInProgress,
-		ds.secrets.pin(cl.spec)
+	d.rec.From, d.rec.CreatedAt, d.rec.State = j.rec.Deploy, ds.now, deployInProgress
 	if from := j.target(); from != nil && from.rec.AwaitsBefore() {
 		d.rec.From = 0 // no instance has ever run
 	}
@@ -298,8 +301,16 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if err := rejectUnprepared(to); err != nil {
 		return Result{}, err
 	}
-	if to.rec.Digest == j.target().rec.Digest && j.rollout == nil && !j.isMixed() {
-		return unchanged(j), nil
+	if ds.rotationOf(j).ChangesOnlySecrets(to.rec) {
+		if err := ds.checkSecretsExist(to); err != nil {
+			return Result{}, err
+		}
+	} else if to.rec.Digest == j.target().rec.Digest && j.rollout == nil && !j.isMixed() {
+		result := unchanged(j)
+		if to != j.target() {
+			result.Warnings = ds.rotationOf(j).ForRollback(to.rec, ds.rolledOutSecrets(to.class)).Warnings()
+		}
+		return result, nil
 	}
 	if err := ds.admission.checkStored(admit.Request{Action: admit.Rollback}, j, to, op.Resolved); err != nil {
 		return Result{}, err
@@ -310,7 +321,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if op.Message == "" {
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
-	result := ds.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, op.Notes, actor, &record.Rollout{})
+	result := ds.startRollback(j, to, op.Notes, actor)
 	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
 	return result, nil
 }
@@ -319,18 +330,39 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 func (ds *deploys) redeploy(
 	j *job, source *deploy, kind record.DeployKind, notes Notes, actor string, rec *record.Rollout,
 ) Result {
+	again := redeployment{source: source, kind: kind}
+	again.secrets = ds.rotationOf(j).ForRedeploy(ds.rolledOutSecrets(source.class))
+	if kind != record.DeployKind_DEPLOY_KIND_ROLLBACK {
+		again.origin = rotation.Origin(source.rec)
+	}
+	return ds.startRedeployment(j, again, notes, actor, rec)
+}
+
+// redeployment describes a new deploy of an earlier one's spec.
+type redeployment struct {
+	source  *deploy
+	kind    record.DeployKind
+	secrets rotation.Choice
+	origin  uint32 // for record.Deploy.Origin
+}
+
+func (ds *deploys) startRedeployment(
+	j *job, again redeployment, notes Notes, actor string, rec *record.Rollout,
+) Result {
+	source := again.source
 	ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 	ds.runs.decideCron(j)
 	d := &deploy{entry: entryOf(&record.Deploy{Job: j.rec.Key, Number: j.nextDeploy(), Spec: source.rec.Spec,
 		Image: source.rec.Image, Signatures: source.rec.Signatures, Digest: source.rec.Digest})}
 	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
-	d.rec.Kind, d.rec.Of = kind, source.rec.Number
+	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
+	d.rec.Secrets = again.secrets.Pins()
 	ds.restoreTaskJobs(j, d, source, notes, actor)
 	rec.InstancesBefore, rec.ScaleBefore = j.rec.Instances, j.snapshotScale()
 	ds.startDeploy(j, d, rec)
 	result := ds.bumpRevision(j)
 	result.Began = true
-	result.Warnings = steps.HealthSkipWarnings(j.rec, d.class.spec)
+	result.Warnings = append(steps.HealthSkipWarnings(j.rec, d.class.spec), again.secrets.Warnings()...)
 	return result
 }
 
@@ -352,6 +384,7 @@ func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string)
 	}
 	result := ds.bumpRevision(j)
 	result.Deploy, result.Warnings = r.deploy.rec.Number, ds.dataWarnings(r.deploy, r.fallback())
+	result.Warnings = append(result.Warnings, ds.rotationOf(j).ForReversal(r.fallback().rec).Warnings()...)
 	ds.recordEndedBy(r.deploy, actor)
 	ds.rollouts.beginRollback(r, deployRolledBack, reason+ds.interruptionNote(r))
 	return result, nil
@@ -378,8 +411,12 @@ func (ds *deploys) rollbackTarget(j *job, op RollBack) (to *deploy, undo bool, e
 			"%s has no deploy %d, or it is no longer kept: choose one of %s",
 			j.rec.Key, op.To, strings.Join(kept, ", "))}
 	}
-	return nil, false, conflict("%s has no earlier successful deploy whose spec differs from deploy %d",
-		j.rec.Key, j.rec.Deploy)
+	err = conflict("%s has no earlier successful deploy whose spec differs from deploy %d", j.rec.Key, j.rec.Deploy)
+	if before := ds.rotationOf(j).BeforeRotation(); before != nil {
+		err.Detail += fmt.Sprintf(": `perigee rollback %s --to %d` undoes the deploy of a secret",
+			j.rec.Key, before.Number)
+	}
+	return nil, false, err
 }
 
 // bounce replaces every task of a service, on the same spec.

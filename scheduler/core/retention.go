@@ -316,7 +316,8 @@ func (rt *retention) dropFinished(j *job) bool {
 func (j *job) finishedLeft() int { return j.finished.n + len(j.slots) - j.emptied }
 
 // How many deploys of a job to keep, so that it can roll back without a history: the newest
-// ones of specsKept specs, deploysKept in total, and maxDeploys while a history lacks some.
+// ones of specsKept specs and of as many successful ones, deploysKept in total, and maxDeploys while a history lacks
+// some.
 const (
 	specsKept   = 10
 	deploysKept = 30
@@ -328,13 +329,16 @@ func (rt *retention) pruneDeploys(j *job) {
 	if len(j.deploys) <= specsKept {
 		return
 	}
-	specs := map[string]bool{}
+	specs, protected := map[string]bool{}, rt.protectedDeploys(j)
 	for i := len(j.deploys) - 1; i >= 0; i-- {
 		d := j.deploys[i]
 		duplicate := specs[d.rec.Digest]
 		specs[d.rec.Digest] = true
 		old := len(specs) > specsKept || duplicate && len(j.deploys) > specsKept+2 || len(j.deploys) > deploysKept
-		if !old || d.class.tasks > 0 || d == j.latest() || j.refersTo(d.rec.Number) || j.hasInstanceOn(d) {
+		if !old || protected[d.rec.Number] {
+			continue
+		}
+		if d.class.tasks > 0 || d == j.latest() || j.refersTo(d.rec.Number) || j.hasInstanceOn(d) {
 			continue
 		}
 		if rt.cfg.History && !rt.isDeployRecorded(d) && len(j.deploys) <= maxDeploys {

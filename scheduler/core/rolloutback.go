@@ -27,6 +27,7 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.rec.Resumed:
 		ro.failAndPause(r, cause)
 	case r.policy.OnFailure == api.FailurePauses:
+		ro.rejectSecretsOf(j, d)
 		ro.pauseDeploy(r, "it failed: "+cause, cause)
 	case r.rollsBackOnFailure() && r.rec.OldIsDown:
 		ro.failWithoutUndoing(r, cause)

@@ -103,6 +103,7 @@ func (ro *rollouts) setDeployState(j *job, d *deploy, state record.DeployState, 
 	} else {
 		rec.EndedAt = 0
 	}
+	ro.recordSecretOutcome(j, d)
 	ro.emitDeploy(j, d, "deploy."+record.StateName(state), d.rec.Reason)
 	if state.Terminal() {
 		ro.touchGroupsOf(j.rec.Key)

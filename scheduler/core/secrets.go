@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -80,7 +79,7 @@ const (
 	versionsKept    = 10 // of a secret, besides the versions that deploys use
 )
 
-func (sc *secrets) find(name string) *record.Secret { return sc.secretByName[name] }
+func (sc *secrets) find(name string) *record.Secret { return sc.findSecret(name) }
 
 // set makes a new version of a secret.
 func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
@@ -207,6 +206,12 @@ func (sc *secrets) pruneVersions(rec *record.Secret) *record.Secret {
 	}
 	used := map[uint32]bool{}
 	for _, j := range sc.usersOf(rec.Name) {
+		used[sc.rotationOf(j).BeforeRotation().GetSecrets()[rec.Name]] = true
+		for _, r := range j.rejections() {
+			if r.KeptName == rec.Name {
+				used[r.KeptVersion] = true
+			}
+		}
 		for _, d := range j.deploys {
 			if d.class.tasks > 0 || d == j.latest() || j.refersTo(d.rec.Number) {
 				used[d.rec.Secrets[rec.Name]] = true
@@ -318,21 +323,6 @@ func (sc *secrets) recordRead(op ReadSecrets) (Result, *Error) {
 	return Result{Job: rec.Job, Task: rec.Id, Changed: true}, nil
 }
 
-// pin returns the versions of the secrets that a deploy which begins now rolls out, by name.
-func (sc *secrets) pin(spec *api.Spec) map[string]uint32 {
-	var pinned map[string]uint32
-	uses, _ := SecretFinder(sc.find).Resolve(spec, nil)
-	for name, use := range uses {
-		if RollsOut(spec, spec.Secrets[name]) {
-			if pinned == nil {
-				pinned = map[string]uint32{}
-			}
-			pinned[use.Name] = use.Version
-		}
-	}
-	return pinned
-}
-
 // fields returns the fields of a secret for the audit log, nil if there is none.
 func (sc *secrets) fields(name string) []auditField {
 	rec := sc.find(name)
@@ -346,7 +336,7 @@ func (sc *secrets) fields(name string) []auditField {
 // keyForSecrets returns the key with which a task's executor requests secrets from schedulers, "" if the task needs
 // none.
 func (s *state) keyForSecrets(t *task) string {
-	find := SecretFinder(func(name string) *record.Secret { return s.secretByName[name] })
+	find := SecretFinder(s.findSecret)
 	if !t.class.spec.HasCredentials() && len(find.Logins(t.class.spec)) == 0 {
 		return ""
 	}

@@ -186,6 +186,7 @@ func (s deployHandlers) deployResponse(
 		return nil, err
 	}
 	out := reply(s.deployWithProgress(v, d, r))
+	out.Body.RollbackSecrets = s.rollbackSecrets(v, r, d)
 	text, err := json.Marshal(out.Body)
 	if err != nil {
 		return nil, err

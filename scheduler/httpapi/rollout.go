@@ -40,7 +40,8 @@ func deployOf(d *record.Deploy) api.Deploy {
 		State: api.DeployState(enumName(deployStates, int32(d.State))), Reason: d.Reason, From: d.From, Of: d.Of,
 		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
 		CreatedAt: millis(d.CreatedAt), EndedAt: record.OptionalTime(d.EndedAt), Signatures: resolve.Signatures(d),
-		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d), HealthSkipped: d.HealthSkipped, EndedBy: d.EndedBy,
+		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d), HealthSkipped: d.HealthSkipped,
+		Secrets: d.Secrets, EndedBy: d.EndedBy,
 	}
 }
 

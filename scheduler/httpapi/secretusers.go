@@ -81,6 +81,9 @@ func (s *common) useOf(v *engine.View, r *record.Job, secret string, fields []st
 	if u.Fields == nil {
 		return nil
 	}
+	if u.Deploys && d.Secrets[secret] != v.Secret(secret).Last {
+		u.Waits = r.SecretWait
+	}
 	slices.Sort(u.Fields)
 	u.Fields = slices.Compact(u.Fields)
 	rec := v.Secret(secret)
