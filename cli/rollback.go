@@ -3,7 +3,11 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +30,11 @@ still kept, the job returns immediately. Otherwise it is deployed again with the
 earlier deploy: that of --to, or the last successful one with a different spec. If its
 image or an artifact is gone, nothing changes, unless you pass --unchecked.
 
-Exit status: 0 once the instances are back, otherwise that of a deploy.`,
+A secret with on_change: deploy keeps its newest version, unless the deploy of that version
+has failed. To undo a secret's deploy, pass the deploy before it as --to.
+
+Exit status: 0 once the instances are back, otherwise that of a deploy. If somebody else
+changes the job while you are asked, nothing happens, and the status is 13.`,
 		Example:           "  perigee rollback web/prod/checkout\n  perigee rollback web/prod/checkout --to 12 --yes",
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
@@ -41,12 +49,20 @@ Exit status: 0 once the instances are back, otherwise that of a deploy.`,
 			if plan {
 				return planRollback(cmd.Context(), a.output, c, args[0], r.To)
 			}
-			if err := confirmRollback(cmd.Context(), a, c, args[0], r, yes); err != nil {
-				return err
+			options := client.WriteOptions{IdempotencyKey: key}
+			if !yes {
+				shown, err := confirmRollback(cmd.Context(), a, c, args[0], r)
+				if err != nil {
+					return err
+				}
+				shown.bind(&r, &options)
 			}
 			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)
 			defer cancel()
-			w, err := c.Rollback(ctx, args[0], r, client.WriteOptions{IdempotencyKey: key})
+			w, err := c.Rollback(ctx, args[0], r, options)
+			if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
+				return &exitError{code: codeSuperseded, err: err}
+			}
 			if err != nil {
 				return explainDeployConflict(a.output, err, "--replace")
 			}
@@ -69,10 +85,11 @@ Exit status: 0 once the instances are back, otherwise that of a deploy.`,
 
 // rollbackPlan is the output of `rollback --plan`.
 type rollbackPlan struct {
-	Job     string           `json:"job"`
-	From    uint32           `json:"from"`
-	To      uint32           `json:"to"`
-	Changes []api.SpecChange `json:"changes"`
+	Job     string               `json:"job"`
+	From    uint32               `json:"from"`
+	To      uint32               `json:"to"`
+	Changes []api.SpecChange     `json:"changes"`
+	Secrets []api.RollbackSecret `json:"secrets,omitempty"`
 }
 
 // planRollback shows how the spec that a rollback would return to differs from the job's. to is 0 for the default.
@@ -95,12 +112,16 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	current, earlier := j.Spec.WithDefaults(), target.Spec.WithDefaults()
 	earlier.Instances = current.Instances // a rollback keeps the number of instances
 	p.Changes = append(p.Changes, api.Diff(current, earlier)...)
+	p.Secrets = target.RollbackSecrets
 	if to == 0 && undoesRollback(j) {
 		o.warn(fmt.Sprintf("deploy %d was itself a rollback, which this would undo: --to goes further back", j.Deploy))
 	}
 	return o.show(p, func() {
 		o.printf("%s would return from deploy %d to deploy %d%s: %s\n%s", o.paint(bold, job), p.From, p.To,
 			prefixed(", ", authorAndMessage(target)), english.Count(len(p.Changes), "change"), changesText(o, p.Changes))
+		for _, secret := range p.Secrets {
+			o.printf("It would use %s.\n", secret.String())
+		}
 	})
 }
 
@@ -110,23 +131,69 @@ func undoesRollback(j *api.Job) bool {
 	return d != nil && d.Number == j.Deploy && d.Kind == api.DeployOfRollback && d.From == j.RollbackTo
 }
 
+// shownRollback is the subject of a confirmation.
+type shownRollback struct {
+	job *api.Job
+	to  *api.Deploy // nil if there is no deploy to return to
+}
+
+// bind makes a request do what was shown, or nothing.
+func (s shownRollback) bind(r *api.RollbackRequest, o *client.WriteOptions) {
+	if s.to != nil {
+		r.To = s.to.Number
+	}
+	if s.job.IntentRevision == 0 { // an older scheduler
+		o.IfMatch = &s.job.Revision
+	} else {
+		r.BasedOn = &s.job.IntentRevision
+	}
+}
+
 // confirmRollback asks for confirmation, and names the deploy that the job would return to.
-func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, r api.RollbackRequest, yes bool) error {
-	if yes {
+func confirmRollback(
+	ctx context.Context, a *app, c *client.Client, job string, r api.RollbackRequest,
+) (shown shownRollback, err error) {
+	if shown.job, err = c.Job(ctx, job); err != nil {
+		return shown, err
+	}
+	if number := cmp.Or(r.To, shown.job.RollbackTo); number != 0 {
+		if shown.to, err = c.Deploy(ctx, job, number); err != nil {
+			return shown, err
+		}
+	}
+	if err := a.confirm(false, shown.question(a, job, r)); err != nil {
+		return shown, err
+	}
+	return shown, shown.checkSecrets(ctx, c)
+}
+
+// checkSecrets returns an error if the rollback would no longer use the versions of secrets that were shown.
+func (s shownRollback) checkSecrets(ctx context.Context, c *client.Client) error {
+	if s.to == nil || len(s.to.RollbackSecrets) == 0 {
 		return nil
 	}
-	j, err := c.Job(ctx, job)
+	now, err := c.Deploy(ctx, s.to.Job, s.to.Number)
 	if err != nil {
 		return err
 	}
-	target := ""
-	if number := cmp.Or(r.To, j.RollbackTo); number != 0 {
-		to, err := c.Deploy(ctx, job, number)
-		if err != nil {
-			return err
+	for _, secret := range now.RollbackSecrets {
+		isSame := func(old api.RollbackSecret) bool { return old.Name == secret.Name && old.Version == secret.Version }
+		if !slices.ContainsFunc(s.to.RollbackSecrets, isSame) {
+			return &exitError{code: codeSuperseded,
+				err: fmt.Errorf("the rollback would now use %s, so nothing was changed", secret)}
 		}
-		target = fmt.Sprintf(" to deploy %d (%s)", number,
+	}
+	return nil
+}
+
+func (s shownRollback) question(a *app, job string, r api.RollbackRequest) string {
+	j, target := s.job, ""
+	if to := s.to; to != nil {
+		target = fmt.Sprintf(" to deploy %d (%s)", to.Number,
 			joinNonEmpty(", ", authorAndMessage(to), outcomePhrase(string(to.State))+" "+a.ago(to.CreatedAt)+" ago"))
+		for _, secret := range to.RollbackSecrets {
+			target += ", with " + secret.String()
+		}
 	}
 	question := fmt.Sprintf("Roll %s back from deploy %d%s?", job, j.Deploy, target)
 	switch d := j.LatestDeploy; {
@@ -141,12 +208,17 @@ func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, 
 		question = fmt.Sprintf("Deploy %d was itself a rollback; --to goes further back. Undo it, and return %s%s?",
 			d.Number, job, target)
 	}
-	return a.confirm(false, question)
+	return question
 }
 
 // followRollback waits until instances have returned, after a write that undoes a deploy or starts a
 // rollback deploy.
 func followRollback(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, f waitFlags) error {
+	if w.Kind == api.DeployOfRollback && w.Changed && w.EndedBy == "" && !o.isJSON() {
+		for _, name := range slices.Sorted(maps.Keys(w.Secrets)) {
+			o.printf("Deploy %d uses version %d of secret %s.\n", w.Number, w.Secrets[name], name)
+		}
+	}
 	switch {
 	case w.Kind == api.DeployOfRollback && w.State != api.DeployRollingBack, !w.Changed && w.State == api.DeploySucceeded:
 		return followStarted(ctx, o, c, w, f)

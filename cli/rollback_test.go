@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 )
 
 func TestRollback_AsksBeforeItUndoesARollback(t *testing.T) {
@@ -38,4 +40,43 @@ func TestExplain_SaysThatTheKeptSetIsIncompleteWhileTasksArePending(t *testing.T
 	_, out, errs := r.run("explain", job)
 	require.Contains(t, out, waits, errs)
 	require.Contains(t, out, "waits for the old set")
+}
+
+func TestRollback_NamesSecrets(t *testing.T) {
+	t.Parallel()
+	const job, want = "web/prod/shop", "version 4 of secret web/db (instead of version 5)"
+	secrets := []api.RollbackSecret{{Name: "web/db", Version: 4, Note: "instead of version 5"}}
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs/" + job:                api.Job{Deploy: 3, RollbackTo: 2, Spec: &api.Spec{}},
+		"GET /v1/jobs/" + job + "/deploys/2": api.Deploy{Number: 2, Spec: &api.Spec{}, RollbackSecrets: secrets},
+		"POST /v1/jobs/" + job + "/rollback": &api.Problem{Status: http.StatusPreconditionFailed},
+	})
+	_, _, question := r.run("rollback", job)
+	require.Contains(t, question, want)
+	_, plan, _ := r.run("rollback", job, "--plan")
+	require.Contains(t, plan, want)
+
+	c, err := client.New(r.url)
+	require.NoError(t, err)
+	shown := shownRollback{to: &api.Deploy{Job: job, Number: 2, RollbackSecrets: secrets}}
+	require.NoError(t, shown.checkSecrets(t.Context(), c))
+	shown.to.RollbackSecrets = []api.RollbackSecret{{Name: "web/db", Version: 3}}
+	require.Equal(t, codeSuperseded, exitCode(shown.checkSecrets(t.Context(), c)))
+	code, _, _ := r.run("rollback", job, "--yes")
+	require.Equal(t, codeSuperseded, code)
+}
+
+func TestRollback_RequestsWhatItShowed(t *testing.T) {
+	t.Parallel()
+	shown := shownRollback{job: &api.Job{Revision: 5, IntentRevision: 70}, to: &api.Deploy{Number: 2}}
+	var current, older api.RollbackRequest
+	var o client.WriteOptions
+	shown.bind(&current, &o)
+	require.Equal(t, api.RollbackRequest{To: 2, BasedOn: new(uint64(70))}, current)
+	require.Nil(t, o.IfMatch, "a restart is no conflict")
+
+	shown.job.IntentRevision = 0
+	shown.bind(&older, &o)
+	require.Equal(t, api.RollbackRequest{To: 2}, older, "an older scheduler rejects based_on")
+	require.EqualValues(t, 5, *o.IfMatch)
 }
