@@ -106,6 +106,7 @@ func (s *state) recordBefore(run *run) {
 		before := s.editDeploy(r.deploy).Before
 		before.State, before.Task, before.Reason = run.rec.State, run.rec.Task, run.rec.Reason
 		s.touch(r.job)
+		s.touchGroupsOf(r.job.rec.Key)
 	}
 }
 

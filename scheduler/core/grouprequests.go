@@ -63,6 +63,9 @@ func (gs *groups) checkGroup(op PutGroup) *Error {
 		if err := gs.deploys.rejectSuperseded(job, gs.checkIntent(job.Key(), op.basedOn(job))); err != nil {
 			return err
 		}
+		if err := cmp.Or(gs.rejectRevival(op, job), gs.rejectInterruption(gs.actor, job.Key())); err != nil {
+			return err
+		}
 	}
 	_, rejection := admit.CheckGroup(gs.deploys.admission, op.Jobs, admit.Request{
 		Caller: gs.caller, Supersede: op.Supersede, Pools: op.DeployPools.Records(gs.deploys.admission.Pool),

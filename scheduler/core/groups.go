@@ -41,6 +41,9 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 			gs.editGroup(g).Members[next.Member].Reason = members[next.Member].Latest.Reason
 			gs.beginRollback(g, next.Reason)
 		default:
+			if next.Kind == group.Begin && gs.rejectInterruption(g.rec.Actor, members[next.Member].Job) != nil {
+				return // until recordBefore reports the end of the run
+			}
 			if !gs.takeMemberChange(g) {
 				return
 			}
@@ -191,6 +194,7 @@ func (gs *groups) endGroup(g *deployGroup, state record.DeployState, reason stri
 	all.ended = append(all.ended, g)
 	if len(all.ended) > maxFinishedGroups {
 		old := all.ended[0]
+		gs.keepOutcome(old.rec)
 		gs.editGroup(old)
 		old.gone = true
 		delete(all.byID, old.rec.Id)

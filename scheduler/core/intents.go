@@ -20,7 +20,9 @@ func (s *state) intentOf(key string) *record.Intent {
 
 // nextIntent returns the intent that a submission gives a job, which need not exist.
 func (s *state) nextIntent(key, kind, by string) *record.Intent {
-	return intent.Submit(s.intentOf(key), kind, by, s.now)
+	next := intent.Submit(s.intentOf(key), kind, by, s.now)
+	next.Actor = s.actor
+	return next
 }
 
 // setIntent records an intent, and lets the job's groups notice it.
@@ -83,6 +85,9 @@ func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
 	key := op.Job.Key()
 	verdict := ds.checkIntent(key, op.BasedOn)
 	if err := ds.rejectSuperseded(op.Job, verdict); err != nil {
+		return Result{}, err
+	}
+	if err := ds.rejectInterruption(ds.actor, key); err != nil {
 		return Result{}, err
 	}
 	op.keepsInstances = verdict.KeepsInstances && ds.jobByKey[key] != nil && ds.jobByKey[key].changesInstances(op.Job)

@@ -149,6 +149,7 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 	}
 	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)
 	rq.setIntent(j.rec.Key, rq.nextIntent(j.rec.Key, intent.Removal, rq.actor))
+	rq.noteRemoval(j.rec.Key)
 	result, err := rq.jobs.removeJob(j, rq.actor)
 	result.Warnings = append(warnings, rq.storage.removalWarnings(j.rec.Key)...)
 	return result, err

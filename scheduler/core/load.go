@@ -143,6 +143,8 @@ func (l *loader) add(key string, m Record) {
 	case *record.Quota:
 		c.quotas.records[m.Team] = m
 		c.quotas.apply(m.Team, m)
+	case *record.Repository:
+		c.loadRepository(m)
 	case *record.Secret:
 		c.secretByName[m.Name] = m
 	case *record.Upstreams:

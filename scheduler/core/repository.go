@@ -7,8 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// SaveRepository saves the deploy state of a Git repository. It comes from the scheduler itself, not from a user. No
-// decision depends on it.
+// SaveRepository saves the deploy state of a Git repository. It comes from the scheduler itself, not from a user.
 type SaveRepository struct {
 	Repository *record.Repository
 	// Event, if not nil, is emitted to notify the teams concerned.
@@ -22,11 +21,12 @@ func (op SaveRepository) subject(*requests) subject {
 }
 
 func (op SaveRepository) apply(rq *requests) (Result, *Error) {
-	if size := proto.Size(op.Repository); size > maxRepository {
+	rec := rq.repositories[RepositoryActor(op.Repository.Name)].withFacts(op.Repository)
+	if size := proto.Size(rec); size > maxRepository {
 		return Result{}, conflict("the state of the repository %s would have %d KiB, and may have %d KiB: "+
 			"follow its directories separately", op.Repository.Name, size>>10, maxRepository>>10)
 	}
-	rq.put(record.RepositoryKey(op.Repository.Name), op.Repository)
+	rq.putRepository(rec).unclaimed = nil
 	if op.Event != nil {
 		rq.emit(op.Event)
 	}

@@ -53,6 +53,8 @@ type state struct {
 	signingKeys *record.SigningKeys
 	// secretByName has the stored secrets, without their values.
 	secretByName map[string]*record.Secret
+	// repositories has the Git repositories, by RepositoryActor.
+	repositories map[string]*repositoryState
 	running      int // launched, live tasks
 	losses       losses
 	missing      missingTasks

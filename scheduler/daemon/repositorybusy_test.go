@@ -11,7 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/gittest"
 )
 
-// A commit waits for the deploys of others, replaces the repository's own, and repeats what was rolled back.
+// A commit waits for the deploys of others, replaces the repository's own, and does not repeat what was cancelled.
 func TestRepositories_AndDeploysInProgress(t *testing.T) {
 	bubble.Run(t, testRepositories_AndDeploysInProgress)
 }
@@ -54,6 +54,5 @@ func testRepositories_AndDeploysInProgress(t *testing.T) {
 	})
 	require.Equal(t, first, group(), "the same commit is not deployed again")
 	r.Commit("Say more", map[string]string{"readme.md": "hello"})
-	require.NotEqual(t, first, group())
-	require.Equal(t, "./run 1", p.command("shop/prod/b"))
+	require.Equal(t, first, group(), "nor is it with the next one")
 }

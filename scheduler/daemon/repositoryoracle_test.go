@@ -70,6 +70,9 @@ var (
 	}
 )
 
+// unreadFiles is how many of brokenFiles, from the first, have their mistake in the syntax or the team of a job.
+const unreadFiles = 3
+
 // shadowBranch has the name of the followed tag.
 const shadowBranch = "refs/heads/live"
 
@@ -82,7 +85,8 @@ func oracleSpec(name string, version int) string {
 	rest := `"kind":"batch",` + program
 	switch {
 	case isOracleService(name):
-		rest = fmt.Sprintf(`"kind":"service","instances":%d,"env":{"V":"%d"},%s`, version/badVersion, version, program)
+		rest = fmt.Sprintf(`"kind":"service","instances":%d,"env":{"V":"%d"},"update":{"deadline":"10s"},%s`,
+			version/badVersion, version, program)
 	case usesPool(name, version):
 		rest = `"kind":"workflow","tasks":{"t":{"pool":"db",` + program + `}}`
 	case name == modelWorkflow:
@@ -213,6 +217,7 @@ func (h *gitHistory) commitOn(parent *modelCommit) *modelCommit {
 	}
 	if h.rand.IntN(5) == 0 {
 		c.broken = pickOne(h.rand, brokenFiles)
+		c.unread = slices.Index(brokenFiles, c.broken) < unreadFiles
 	}
 	if h.rand.IntN(3) == 0 {
 		c.foreign = pickOne(h.rand, foreignFiles)
@@ -304,8 +309,7 @@ func versionIn(labels map[string]string) int {
 	return version
 }
 
-// quiesce waits until no deploy is in progress, and returns the versions of the jobs. It rolls back bad versions, in
-// place of a deadline.
+// quiesce waits until no deploy is in progress, and returns the versions of the jobs.
 func (h *gitHistory) quiesce() (live map[string]int) {
 	h.eventually("all deploys are over", func() bool {
 		groups, err := h.Groups(h.Context(), 100, "")
@@ -322,9 +326,6 @@ func (h *gitHistory) quiesce() (live map[string]int) {
 			version := versionIn(j.Spec.Labels)
 			if name := strings.TrimPrefix(j.Job, oracleScope); slices.Contains(oracleJobs, name) {
 				live[name] = version
-			}
-			if version == badVersion {
-				h.must(h.Rollback(h.Context(), j.Job, api.RollbackRequest{}, client.WriteOptions{}))
 			}
 			idle = idle && j.LatestDeploy.State.Over()
 		}

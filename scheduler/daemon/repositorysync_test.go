@@ -73,7 +73,7 @@ func testRepositories_WaitForAGroupThatHasYetToReachAJob(t *testing.T) {
 	r.Commit("Begin", map[string]string{"a.yaml": slow + batchFile("shop/prod/b", "old")})
 	p := s.start(withRepositories(t, "shop: {url: '"+r.URL()+"', every: 24h, teams: [shop]}\n"))
 	require.Equal(t, map[api.SyncState]int{api.SyncDeploying: 2}, p.checkRepository("shop").Sync)
-	r.Commit("Change", map[string]string{"a.yaml": slow + batchFile("shop/prod/b", "new")})
+	r.Commit("Move", map[string]string{"a.yaml": slow, "b.yaml": batchFile("shop/prod/b", "new")})
 	got := p.checkRepository("shop")
 	require.Equal(t, api.RepositoryWaiting, got.State)
 	require.Contains(t, got.Problems[0], "which has shop/prod/b, is in progress")

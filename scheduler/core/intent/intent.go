@@ -34,7 +34,7 @@ func Of(key string, job *record.Job, groups iter.Seq[*record.Group]) *record.Int
 		if !isMissingByDesign || m.BasedOn < newest.Revision {
 			continue
 		}
-		newest = &record.Intent{Revision: m.BasedOn, Kind: Group, By: g.Author, At: g.CreatedAt}
+		newest = &record.Intent{Revision: m.BasedOn, Kind: Group, By: g.Author, Actor: g.Actor, At: g.CreatedAt}
 		if !g.State.Terminal() {
 			newest.Submitted = m.BasedOn
 		}
@@ -51,7 +51,8 @@ func Submit(old *record.Intent, kind, by string, now int64) *record.Intent {
 
 // Scale returns the intent after a permanent scale.
 func Scale(old *record.Intent) *record.Intent {
-	return &record.Intent{Revision: old.Revision + 1, Submitted: old.Submitted, Kind: old.Kind, By: old.By, At: old.At}
+	return &record.Intent{Revision: old.Revision + 1, Submitted: old.Submitted, Kind: old.Kind, By: old.By,
+		Actor: old.Actor, At: old.At}
 }
 
 // Verdict is what becomes of a delayed write. The zero Verdict lets it happen.

@@ -135,6 +135,7 @@ func (f *follower) syncTip(ctx context.Context, repo *record.Repository) (commit
 		return nil, err
 	}
 	if f.isDeployed(repo, id) {
+		repo.Pending = nil
 		return repo.Commit, nil
 	}
 	commit, err = g.fetch(ctx)

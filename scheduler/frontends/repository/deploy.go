@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -17,22 +16,21 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/client/inprocess"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
-
-// change has the jobs of one file that a commit changes, in order.
-type change struct {
-	jobs []config.Job
-	recs []*record.RepositoryJob // records of these jobs after their deploy
-}
 
 // deploy deploys the jobs and pools that a commit changes, and records them in repo. If the commit has any problem,
 // nothing is deployed. Changes that have to wait are left to the next check.
 func (f *follower) deploy(
 	ctx context.Context, repo *record.Repository, commit *record.Commit, m *config.Manifest,
 ) error {
-	changes, jobRecords, err := f.jobChanges(repo, commit, m.ByFile())
+	v := f.Engine.View()
+	changes, jobRecords, err := f.jobChanges(v, repo, commit, m.ByFile())
 	if err != nil {
+		return err
+	}
+	if err := f.savePending(ctx, v, repo, changes); err != nil {
 		return err
 	}
 	pools, poolRecords, err := f.poolChanges(repo, commit, m.Pools, changes)
@@ -77,6 +75,9 @@ func (f *follower) startAll(
 	waits := new(waitError)
 	delayed := map[string]bool{} // jobs that wait
 	for _, ch := range sortByDependency(changes) {
+		if ch = f.dropOvertaken(repo, ch); len(ch.jobs) == 0 {
+			continue
+		}
 		err := ch.checkDependencies(delayed)
 		if err == nil {
 			err = f.startDeploys(ctx, c, repo, ch, commit)
@@ -92,9 +93,8 @@ func (f *follower) startAll(
 			return f.newRejection(ch.jobs, fmt.Sprintf("%s: %v", ch.jobs[0].File, err))
 		default:
 			for _, rec := range ch.recs {
-				putJob(repo, rec)
+				settle(repo, rec)
 			}
-			repo.Settings = "" // the jobs no longer match repo.Commit, even if the ref returns to it
 		}
 	}
 	if len(waits.problems) > 0 {
@@ -103,35 +103,18 @@ func (f *follower) startAll(
 	return nil
 }
 
-// findJob returns the index of a job's record, or its insertion point, and whether it exists.
-func findJob(repo *record.Repository, job string) (int, bool) {
-	return slices.BinarySearchFunc(repo.GetJobs(), job, func(j *record.RepositoryJob, name string) int {
-		return strings.Compare(j.Job, name)
-	})
-}
-
-// putJob inserts or replaces the record of a job.
-func putJob(repo *record.Repository, rec *record.RepositoryJob) {
-	i, ok := findJob(repo, rec.Job)
-	if ok {
-		repo.Jobs[i] = rec
-	} else {
-		repo.Jobs = slices.Insert(repo.Jobs, i, rec)
-	}
-}
-
 // jobChanges returns the jobs that a commit changes, by file, and the records of all jobs after their deploy.
 func (f *follower) jobChanges(
-	repo *record.Repository, commit *record.Commit, files [][]config.Job,
+	v *engine.View, repo *record.Repository, commit *record.Commit, files [][]config.Job,
 ) (changes []change, all []*record.RepositoryJob, err error) {
 	prev := map[string]*record.RepositoryJob{}
 	for _, j := range repo.Jobs {
 		prev[j.Job] = j
 	}
-	v := f.Engine.View()
+	fileOf := map[string]int{}
 	var errs rejection
-	for _, file := range files {
-		var ch change
+	for i, file := range files {
+		var defined change
 		for _, j := range file {
 			team, stage, _ := api.JobKey(j.Spec.Job).Split()
 			if !f.Follows(stage) {
@@ -151,17 +134,13 @@ func (f *follower) jobChanges(
 			if n := j.Spec.Instances; n != nil {
 				rec.Instances = new(uint32(*n))
 			}
-			// A waiting commit is checked repeatedly, and must not retry its own failures each time.
-			if old := prev[j.Spec.Job]; old != nil && bytes.Equal(old.Digest, digest) &&
-				(old.Commit == commit.Id || !needsRetry(v, old)) {
-				rec.Commit, rec.Deploy, rec.Group, rec.Specs = old.Commit, old.Deploy, old.Group, old.Specs
-			} else {
-				ch.jobs, ch.recs = append(ch.jobs, j), append(ch.recs, rec)
-			}
+			defined.add(j, rec)
+			fileOf[rec.Job] = i
 			all = append(all, rec)
 			delete(prev, j.Spec.Job)
 		}
-		if len(ch.jobs) > 0 {
+		if ch := selectJobs(v, repo, defined); len(ch.jobs) > 0 {
+			ch.elsewhere = func(job string) bool { other, ok := fileOf[job]; return ok && other != i }
 			changes = append(changes, ch)
 		}
 	}
@@ -225,35 +204,21 @@ func (f *follower) startDeploys(
 		return waitErrorf(msgDeploysHeld)
 	}
 	v := f.Engine.View()
-	groups := activeGroups(v)
-	for _, job := range ch.dependencies() {
-		if groups[job] != "" && v.Job(job) == nil && f.isInScope(scopeOf(job)) {
-			return waitErrorf("%s needs %s, which a deploy group has yet to create", ch.jobs[0].Spec.Job, job)
-		}
+	replaced, err := f.checkObstacles(v, repo, ch)
+	if err != nil {
+		return err
 	}
-	replace := false
-	for _, j := range ch.jobs {
-		d := f.activeDeploy(j.Spec.Job)
-		if id := groups[j.Spec.Job]; d == nil && id != "" {
-			return waitErrorf("deploy group %s, which has %s, is in progress", id, j.Spec.Job)
-		}
-		if d == nil {
-			continue
-		}
-		if len(ch.jobs) > 1 || d.Group != "" || !ownsDeploy(repo, d) {
-			return waitErrorf("deploy %d of %s is in progress, by %s", d.Number, d.Job, d.Author)
-		}
-		replace = true // a newer commit may be the fix
-	}
+	replace := replaced != replacesNothing
 	notes := api.DeployNotes{Author: commit.Author, Message: describeCommit(commit)}
 	if page := f.commitLink(commit.Id); page != "" {
 		notes.Links = map[string]string{"commit": page}
 	}
 	// No idempotency key is derived from the commit: if the ref returned to it, the stored response would deploy
 	// nothing.
-	if len(ch.jobs) == 1 {
-		w, err := c.StartDeploy(ctx, &api.DeployRequest{Spec: &ch.jobs[0].Spec, DeployNotes: notes, Replace: replace},
-			client.WriteOptions{})
+	if len(ch.jobs) == 1 && replaced != replacesGroup {
+		w, err := c.StartDeploy(ctx, &api.DeployRequest{
+			Spec: &ch.jobs[0].Spec, DeployNotes: notes, Replace: replace, BasedOn: new(f.basedOn(v, repo, ch.recs[0])),
+		}, client.WriteOptions{})
 		if err != nil {
 			return waitOnConflict(err)
 		}
@@ -263,8 +228,9 @@ func (f *follower) startDeploys(
 		}
 		return nil
 	}
-	group := &api.DeployGroupRequest{DeployNotes: notes}
-	for _, j := range ch.jobs {
+	group := &api.DeployGroupRequest{DeployNotes: notes, Replace: replace, BasedOn: map[string]uint64{}}
+	for i, j := range ch.jobs {
+		group.BasedOn[j.Spec.Job] = f.basedOn(v, repo, ch.recs[i])
 		group.Specs = append(group.Specs, j.Spec)
 	}
 	w, err := c.StartGroup(ctx, group, client.WriteOptions{})
@@ -278,19 +244,14 @@ func (f *follower) startDeploys(
 }
 
 // waitOnConflict converts a rejection because of a deploy or a copy in progress, which is temporary, to a waitError.
-// It returns other errors unchanged.
+// So it does for a newer change, which the next check records. It returns other errors unchanged.
 func waitOnConflict(err error) error {
 	var p *api.Problem
-	if errors.As(err, &p) && p.Deploy != nil {
+	if errors.As(err, &p) && (p.Deploy != nil || p.Type == api.ProblemSuperseded) {
 		return waitErrorf("%s", p.Detail)
 	}
 	if p != nil && len(p.Copying) > 0 {
 		return waitErrorf("%s is being copied to the mirror", p.Copying[0].Image)
 	}
 	return err
-}
-
-// ownsDeploy reports whether a deploy began for a commit of this repository.
-func ownsDeploy(repo *record.Repository, d *record.Deploy) bool {
-	return slices.ContainsFunc(repo.Jobs, func(j *record.RepositoryJob) bool { return isOwnDeploy(j, d) })
 }

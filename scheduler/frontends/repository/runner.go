@@ -65,7 +65,7 @@ const (
 )
 
 // Actor returns the name under which a repository makes changes.
-func Actor(name string) string { return "repository " + name }
+func Actor(name string) string { return core.RepositoryActor(name) }
 
 // New returns a Runner. It does nothing until Run is called.
 func New(o Options) *Runner {

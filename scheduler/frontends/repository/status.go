@@ -44,7 +44,7 @@ func (r *Runner) Sources(v *engine.View, job string, reader *access.Principal) [
 	job = cmp.Or(v.Job(job).GetWorkflow(), job)
 	all := []api.Repository{}
 	for _, name := range slices.Sorted(maps.Keys(r.Settings())) {
-		if _, ok := findJob(v.Repository(name), job); !ok {
+		if _, ok := v.Repository(name).FindJob(job); !ok {
 			continue
 		}
 		repo, _ := r.Get(v, name, reader)
@@ -123,7 +123,7 @@ func visibleJobs(v *engine.View, rec *record.Repository, vis visibility) (jobs [
 		if !vis.canSeeScope(scopeOf(j.Job)) {
 			continue
 		}
-		a := lastAttempt(v, j)
+		a := lastAttempt(v, rec.Name, j)
 		job := api.RepositoryJob{
 			Job:    j.Job,
 			File:   j.File,
@@ -164,7 +164,7 @@ func (r *Runner) withOtherOwners(v *engine.View, name string, jobs []api.Reposit
 func (r *Runner) otherOwner(v *engine.View, name, job string) (owner string) {
 	for other := range r.Settings() {
 		rec := v.Repository(other)
-		if i, ok := findJob(rec, job); ok && other != name && !rec.Jobs[i].Gone {
+		if i, ok := rec.FindJob(job); ok && other != name && !rec.Jobs[i].Gone {
 			owner = max(owner, other)
 		}
 	}

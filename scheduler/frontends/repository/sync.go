@@ -29,43 +29,78 @@ func addSpec(j *record.RepositoryJob, digest string) {
 	}
 }
 
+// hasSpec reports whether a deploy, which may be nil, is known to match the job's file.
+func hasSpec(j *record.RepositoryJob, d *record.Deploy) bool {
+	return slices.Contains(j.Specs, specID(d.GetDigest()))
+}
+
 // isOwnDeploy reports whether the repository started a deploy for a single job.
 func isOwnDeploy(j *record.RepositoryJob, d *record.Deploy) bool {
 	return d != nil && d.Job == j.Job && d.Number == j.Deploy &&
-		(len(j.Specs) == 0 || slices.Contains(j.Specs, specID(d.Digest)))
+		(len(j.Specs) == 0 || hasSpec(j, d))
 }
 
 // attempt is the repository's last attempt to deploy a job.
 type attempt struct {
-	deploy *record.Deploy     // nil if there was nothing to change, it has not begun, or it is no longer kept
-	group  *record.Group      // nil if the job was deployed alone, or the group is no longer kept
-	state  record.DeployState // of the group, or else of the deploy
+	deploy *record.Deploy       // nil if there was nothing to change, it has not begun, or it is no longer kept
+	group  *record.GroupOutcome // nil if the job was deployed alone, or a successful group is no longer kept
+	state  record.DeployState   // of the group, or else of the deploy
+	// These say who has last submitted something for the job. Releases without intents have recorded neither.
+	isNewest, hasRival bool
 }
 
-func lastAttempt(v *engine.View, j *record.RepositoryJob) attempt {
+func lastAttempt(v *engine.View, repository string, j *record.RepositoryJob) attempt {
+	actor := v.Job(j.Job).GetIntent().GetActor()
+	a := attempt{group: j.Outcome, isNewest: actor == Actor(repository)}
+	a.hasRival = actor != "" && !a.isNewest
 	if j.Group == "" {
 		if d := v.Deploy(j.Job, j.Deploy); isOwnDeploy(j, d) {
-			return attempt{deploy: d, state: d.State}
+			a.deploy, a.state = d, d.State
 		}
-		return attempt{}
+		return a
 	}
-	a, rolledBack := attempt{group: v.Group(j.Group)}, false
+	var inherited uint32
+	if g := v.Group(j.Group); g != nil {
+		a.group = g.OutcomeFor(j.Job)
+		if m := g.Member(j.Job); m.GetInherited() && m.Began && a.isNewest {
+			inherited = m.Deploy
+		}
+	}
+	rolledBack := false
 	v.Deploys(j.Job, func(d *record.Deploy) bool {
 		switch {
-		case d.Group != j.Group:
-		case d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK:
+		case d.Group == j.Group && d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK:
 			rolledBack = true
-		default:
+		case d.Group == j.Group, d.Number == inherited:
 			a.deploy, a.state = d, d.State
 		}
 		return true
 	})
 	if a.group != nil {
-		a.state = a.group.State
+		a.state = record.DeployState(a.group.State)
 	} else if rolledBack {
 		a.state = record.DeployState_DEPLOY_STATE_ROLLED_BACK
 	}
 	return a
+}
+
+// isOverruled reports whether a person has ended the attempt, or has changed the job since.
+func (a attempt) isOverruled(j *record.RepositoryJob) bool {
+	return a.hasRival || j.Overtaken || j.Removed || a.deploy.WasEndedByPerson() || a.group.GetEndedByPerson()
+}
+
+// isHeldBack reports whether a person's change of another job has kept a job from being deployed.
+func (a attempt) isHeldBack(v *engine.View, j *record.RepositoryJob) bool {
+	if j.HeldBack {
+		return !j.Removed
+	}
+	isRemoved := v.Job(j.Job) == nil && !a.leftMissing(j)
+	return j.Group != "" && a.state == record.DeployState_DEPLOY_STATE_SUPERSEDED && !a.isOverruled(j) && !isRemoved
+}
+
+// leftMissing reports whether it is due to the group, and not to a person, if the job does not exist.
+func (a attempt) leftMissing(j *record.RepositoryJob) bool {
+	return a.group.GetLeftMissing() && !j.Removed && !a.hasRival
 }
 
 // failureText describes the states of a deploy that will not succeed.
@@ -86,6 +121,9 @@ func (a attempt) failureDetail(j *record.RepositoryJob) string {
 	if failureText[a.deploy.GetState()] != "" {
 		return describeFailure(a.deploy)
 	}
+	if a.group.GetEndedByPerson() {
+		return fmt.Sprintf("deploy group %s was cancelled, so only a change of this job deploys it again", j.Group)
+	}
 	return fmt.Sprintf("deploy group %s %s", j.Group, failureText[a.state])
 }
 
@@ -94,13 +132,13 @@ func (a attempt) matches(j *record.RepositoryJob, d *record.Deploy) bool {
 	if a.deploy == nil && len(j.Specs) == 0 { // an earlier version recorded nothing to compare with
 		return failureText[a.state] == ""
 	}
-	return d.Digest == a.deploy.GetDigest() || slices.Contains(j.Specs, specID(d.Digest))
+	return d.Digest == a.deploy.GetDigest() || hasSpec(j, d)
 }
 
 // precedes reports whether somebody else started a deploy after the attempt.
 func (a attempt) precedes(j *record.RepositoryJob, d *record.Deploy) bool {
 	switch {
-	case j.Group != "" && d.Group == j.Group:
+	case j.Group != "" && d.Group == j.Group, a.isNewest && d.IsRestart():
 		return false
 	case a.deploy != nil:
 		return d.Number > a.deploy.Number
@@ -115,7 +153,7 @@ func specDeploy(v *engine.View, job *record.Job) *record.Deploy {
 		return nil
 	}
 	d := v.Deploy(job.Key, job.Deploy)
-	for d.GetKind() == record.DeployKind_DEPLOY_KIND_BOUNCE || d.GetKind() == record.DeployKind_DEPLOY_KIND_SECRET {
+	for d.IsRestart() {
 		origin := v.Deploy(job.Key, d.Of)
 		if origin.GetState() != record.DeployState_DEPLOY_STATE_SUCCEEDED {
 			break
@@ -139,7 +177,9 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 		return api.SyncFailed, fmt.Sprintf("deploy %d is paused: %s", rollout.Deploy, rollout.PauseReason)
 	case a.state == record.DeployState_DEPLOY_STATE_IN_PROGRESS:
 		return api.SyncDeploying, ""
-	case current == nil && failed && j.Group != "": // the rollback of a group removes its new jobs
+	case a.isHeldBack(v, j) && !hasSpec(j, current):
+		return api.SyncModified, "not deployed, since another job of its file was changed outside of the repository"
+	case current == nil && failed && a.leftMissing(j):
 		return api.SyncFailed, a.failureDetail(j)
 	case current == nil:
 		return api.SyncRemoved, "removed by hand"
@@ -164,6 +204,11 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 	case matches:
 		return api.SyncModified, fmt.Sprintf("scaled by hand to %d, and its file has instances: %d",
 			job.Instances, *j.Instances)
+	case a.deploy.WasEndedByPerson() && !a.precedes(j, current): // after its group had succeeded
+		return api.SyncRolledBack, describeFailure(a.deploy)
+	case j.Overtaken:
+		return api.SyncModified, fmt.Sprintf("changed outside of the repository while commit %.8s waited, "+
+			"so it stays on deploy %d by %s", j.Commit, current.Number, current.Author)
 	case current.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK:
 		return api.SyncRolledBack, fmt.Sprintf("rolled back to deploy %d by %s", current.Of, current.Author)
 	}
@@ -171,13 +216,17 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 		current.Number, current.Author)
 }
 
-// needsRetry reports whether a new commit redeploys a job although its definition is unchanged. A deploy that a user
-// cancelled, or that is paused for a user's decision, is left alone.
-func needsRetry(v *engine.View, j *record.RepositoryJob) bool {
-	a := lastAttempt(v, j)
-	state, _ := a.syncState(v, j)
-	return state == api.SyncFailed && a.state != record.DeployState_DEPLOY_STATE_CANCELLED &&
-		a.state != record.DeployState_DEPLOY_STATE_IN_PROGRESS
+func (a attempt) retryFacts(v *engine.View, j *record.RepositoryJob) retryFacts {
+	sync, _ := a.syncState(v, j)
+	isRemoved := v.Job(j.Job) == nil && !a.leftMissing(j)
+	return retryFacts{
+		sync:          sync,
+		state:         a.state,
+		isOverruled:   a.isOverruled(j),
+		isHeldBack:    a.isHeldBack(v, j),
+		inActiveGroup: a.group != nil && !a.state.Terminal() && !isRemoved,
+		isForgotten:   j.Group != "" && a.group == nil,
+	}
 }
 
 // poolSync is like attempt.syncState for a pool. live is nil if it does not exist.
