@@ -124,7 +124,8 @@ type SteerDeploy struct {
 	Number uint32 // 0: the one in progress
 	Action Steer
 	Reason string
-	Full   bool // for SteerPromote: skip the conditions of all remaining steps
+	Full   bool   // for SteerPromote: skip the conditions of all remaining steps
+	Step   uint32 // for SteerPromote: the step that the user has seen, from 1; 0: any
 }
 
 func (SteerDeploy) cost() int                       { return 1 }

@@ -35,10 +35,14 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 		case group.Wait:
 			return
 		case group.End:
+			if g.rec.State == deployInProgress && next.State == deployFailed {
+				gs.editGroup(g).FailedJob = members[next.Member].Job
+			}
 			gs.endGroup(g, next.State, next.Reason)
 			return
 		case group.RollBack:
 			gs.editGroup(g).Members[next.Member].Reason = members[next.Member].Latest.Reason
+			gs.editGroup(g).FailedJob = members[next.Member].Job
 			gs.beginRollback(g, next.Reason)
 		default:
 			if next.Kind == group.Begin && gs.rejectInterruption(g.rec.Actor, members[next.Member].Job) != nil {
@@ -61,6 +65,7 @@ func (gs *groups) changeMember(g *deployGroup, action group.Action) {
 	case group.Begin:
 		if err := gs.beginMember(g, action.Member); err != nil {
 			m.Reason = err.Detail
+			gs.editGroup(g).FailedJob = m.Job
 			gs.beginRollback(g, fmt.Sprintf("%s could not be deployed: %s", m.Job, err.Detail))
 		}
 	case group.Skip:
@@ -193,11 +198,14 @@ func (gs *groups) endGroup(g *deployGroup, state record.DeployState, reason stri
 	all.active = slices.DeleteFunc(all.active, func(other *deployGroup) bool { return other == g })
 	all.ended = append(all.ended, g)
 	if len(all.ended) > maxFinishedGroups {
-		old := all.ended[0]
+		isExpendable := func(other *deployGroup) bool { return group.UnresolvedFailure(other.rec, gs.now) == "" }
+		// Only the older half is searched, since clients have yet to read the outcomes of the newest groups.
+		i := max(slices.IndexFunc(all.ended[:maxFinishedGroups/2], isExpendable), 0)
+		old := all.ended[i]
 		gs.keepOutcome(old.rec)
 		gs.editGroup(old)
 		old.gone = true
 		delete(all.byID, old.rec.Id)
-		all.ended = all.ended[1:]
+		all.ended = slices.Delete(all.ended, i, i+1)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -31,6 +32,16 @@ func (s *state) setIntent(key string, next *record.Intent) {
 		s.editJob(j).Intent = next
 	}
 	s.touchGroupsOf(key)
+	s.resolveGroupsOf(key, next.At)
+}
+
+// resolveGroupsOf ends the need for attention of a job's groups that had failed before a submission.
+func (s *state) resolveGroupsOf(job string, submittedAt int64) {
+	for _, g := range s.deployGroups.ended {
+		if group.UnresolvedFailure(g.rec, s.now) != "" && submittedAt >= g.rec.EndedAt && g.rec.Member(job) != nil {
+			s.editGroup(g).Resolved = true
+		}
+	}
 }
 
 // checkIntent judges a write. Without basedOn, it is not delayed, and so is the newest intent.

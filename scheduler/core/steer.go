@@ -55,6 +55,10 @@ func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed
 		}
 		ro.resumeDeploy(r, by)
 	case SteerPromote:
+		if at := r.step(int(r.job.rec.Instances)).Index + 1; op.Step != 0 && int(op.Step) != at {
+			return false, conflict("deploy %d of %s is at step %d, not %d, so it was not promoted",
+				number, r.job.rec.Key, at, op.Step)
+		}
 		return ro.promote(r, op.Full, by)
 	case SteerPulse:
 		return ro.pulse(r), nil

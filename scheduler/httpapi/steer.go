@@ -179,6 +179,6 @@ func (s deployHandlers) promote(
 		return nil, err
 	}
 	return s.writeDeploy(ctx, core.SteerDeploy{
-		Job: in.key(), Number: number, Action: core.SteerPromote, Full: body.Full,
+		Job: in.key(), Number: number, Action: core.SteerPromote, Full: body.Full, Step: body.Step,
 	})
 }

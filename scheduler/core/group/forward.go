@@ -48,7 +48,7 @@ func afterFailure(g *record.Group, members []Member, i int) Action {
 func finish(members []Member) Action {
 	var notes []string
 	isScaling := false
-	for _, m := range members {
+	for i, m := range members {
 		switch scaling := m.Scaling; {
 		case m.SupersededBy != "" && !m.HasSpec:
 			notes = append(notes, m.Job+" "+m.leftUnchanged())
@@ -60,7 +60,7 @@ func finish(members []Member) Action {
 			isScaling = true
 		case scaling.State != succeeded:
 			reason := fmt.Sprintf("%s is not ready: %s; no job is rolled back", m.Job, scaling.Reason)
-			return Action{Kind: End, State: failed, Reason: reason}
+			return Action{Kind: End, Member: i, State: failed, Reason: reason}
 		case scaling.Reason != "":
 			notes = append(notes, m.Job+": "+scaling.Reason)
 		}
