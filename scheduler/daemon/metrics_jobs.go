@@ -59,6 +59,8 @@ type jobMetrics struct {
 	engine *engine.Engine
 	leads  func() bool
 	stats  func(func(httpapi.JobStats) bool)
+	// failedGroupJobs returns the jobs that have failed a deploy group which still needs attention.
+	failedGroupJobs func() []string
 	// archivedSuccess returns when a run of a job last succeeded according to the history, in Unix ms, or 0 if none
 	// did.
 	archivedSuccess func(ctx context.Context, job string) (int64, error)
@@ -74,6 +76,7 @@ type jobMetrics struct {
 func (p *process) jobMetrics() Component {
 	m := newJobMetrics(p.api.JobStats)
 	m.engine, m.leads = p.engine, p.engine.Leads
+	m.failedGroupJobs = p.api.FailedGroupJobs
 	if p.history != nil {
 		m.archivedSuccess = func(ctx context.Context, job string) (int64, error) {
 			runs, _, err := p.history.Runs(ctx, api.HistoryFilter{Job: job, States: []string{"succeeded"}, Limit: 1})
@@ -99,6 +102,7 @@ func newJobMetrics(stats func(func(httpapi.JobStats) bool)) *jobMetrics {
 	return &jobMetrics{
 		leads:           func() bool { return true },
 		stats:           stats,
+		failedGroupJobs: func() []string { return nil },
 		archivedSuccess: func(context.Context, string) (int64, error) { return 0, nil },
 		counts:          map[string]*jobCount{},
 		succeeded:       map[string]int64{},

@@ -31,6 +31,11 @@ const (
 	lateSuccessLimit  = 24 * time.Hour
 )
 
+const recentDeployFailure = "recent_deploy_failure"
+
+// groupFailureReasons are reported for the job that has failed a deploy group, until that is resolved.
+var groupFailureReasons = []string{recentDeployFailure, string(api.AttentionDeployFailed)}
+
 // recentFailures has the times of a job's latest failures, in Unix ms.
 type recentFailures struct {
 	restarts []int64 // oldest first
@@ -67,7 +72,7 @@ func (m *jobMetrics) troubleOf(f httpapi.JobStats, now time.Time, add func(reaso
 			add("recent_restarts", float64(len(r.restarts)))
 		}
 		if now.Sub(time.UnixMilli(r.deploy)) < deployFailureWindow {
-			add("recent_deploy_failure", 1)
+			add(recentDeployFailure, 1)
 		}
 	}
 	if at := m.lastSuccess(f); f.Schedule != nil && at > 0 && isOverdue(f, time.UnixMilli(at), now) {
@@ -102,8 +107,8 @@ func (m *jobMetrics) collectTrouble(out chan<- prometheus.Metric, now time.Time)
 	}
 	type ranked struct{ production, others []series }
 	byReason := map[string]*ranked{}
-	for f := range m.stats {
-		m.troubleOf(f, now, func(reason string, value float64) {
+	adder := func(f httpapi.JobStats) func(string, float64) {
+		return func(reason string, value float64) {
 			if byReason[reason] == nil {
 				byReason[reason] = new(ranked)
 			}
@@ -111,6 +116,21 @@ func (m *jobMetrics) collectTrouble(out chan<- prometheus.Metric, now time.Time)
 				r.production = append(r.production, series{f.Job, value})
 			} else {
 				r.others = append(r.others, series{f.Job, value})
+			}
+		}
+	}
+	failedGroup := map[string]bool{}
+	for _, job := range m.failedGroupJobs() { // the group's rollback may have removed the job
+		failedGroup[job] = true
+		for _, reason := range groupFailureReasons {
+			adder(httpapi.JobStats{Job: job})(reason, 1)
+		}
+	}
+	for f := range m.stats {
+		add := adder(f)
+		m.troubleOf(f, now, func(reason string, value float64) {
+			if !failedGroup[f.Job] || !slices.Contains(groupFailureReasons, reason) {
+				add(reason, value)
 			}
 		})
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/group"
+	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -13,10 +15,6 @@ import (
 
 // This file finds the problems that need attention. Jobs, the summary and the metrics all report its results; the web
 // interface and the command line only display them.
-
-// rollbackAttentionPeriod is how long a deploy that was rolled back needs attention. The job runs as before, and
-// reverting its file creates no deploy that could resolve the failure.
-const rollbackAttentionPeriod = 24 * time.Hour
 
 // attentionOf returns the problems of a job of any kind, the most severe first. For a healthy job it reads only the
 // cached facts, since overviews call it for all jobs.
@@ -36,7 +34,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		if f.active > 0 {
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}
-		all = append(all, deployProblems(v, f.latest, now)...)
+		all = append(all, deployProblems(v, r.Intent, f.latest, now)...)
 		all = append(all, autoscaleProblems(r)...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
@@ -104,13 +102,15 @@ func autoscaleProblems(r *record.Job) []api.Attention {
 }
 
 // deployProblems returns the failure of a job's newest deploy, which may be nil.
-func deployProblems(v *engine.View, d *record.Deploy, now time.Time) []api.Attention {
+func deployProblems(v *engine.View, last *record.Intent, d *record.Deploy, now time.Time) []api.Attention {
 	outcome, reason := "", d.GetReason()
 	switch d.GetState() {
 	case record.DeployState_DEPLOY_STATE_FAILED:
 		outcome = "failed"
 	case record.DeployState_DEPLOY_STATE_ROLLED_BACK:
-		if now.Sub(millis(d.EndedAt)) < rollbackAttentionPeriod {
+		// A later spec that needed no deploy, such as a revert, accepts the one that runs.
+		isAccepted := last.GetKind() != intent.Rollback && last.GetAt() > d.CreatedAt && last.GetAt() >= d.EndedAt
+		if !isAccepted && now.UnixMilli()-d.EndedAt < group.RollbackAttentionPeriod {
 			outcome = "was rolled back"
 		}
 	case record.DeployState_DEPLOY_STATE_IN_PROGRESS:

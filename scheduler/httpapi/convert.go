@@ -33,8 +33,8 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 		Tasks:   facts.currentCounts(v, r),
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),
-		DetailedState: jobStatus(r, facts), Production: s.isProduction(r.Key),
-		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
+		DetailedState: jobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
+		ActiveRuns: facts.active, WaitingRuns: facts.waiting, Builds: s.buildsOf(v, r, facts).list,
 		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),
 	}
 	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
@@ -42,6 +42,7 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 	j.MesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	if withSpec {
 		j.RollbackTo, _ = v.RollbackTarget(r, 0)
+		j.DeployGroup = membershipOf(v, r.Key)
 		j.Unconfirmed, j.Pending = unconfirmed, withHolders(callerOf(ctx), v, r.Key, j.Pending)
 	}
 	if p := s.specs.Get(current); p != nil {

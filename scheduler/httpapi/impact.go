@@ -83,7 +83,7 @@ func levelOf(a api.Attention, job *api.Impact, f *jobFacts) api.ImpactLevel {
 // clusterImpact returns the impact of a problem that belongs to no job.
 func clusterImpact(a api.Attention) api.Impact {
 	out := api.Impact{Level: api.ImpactAtRisk, Since: a.At, Cause: a}
-	if a.Reason == api.AttentionRepositoryFailing {
+	if a.Reason == api.AttentionRepositoryFailing || a.Reason == api.AttentionDeployFailed {
 		out.Level = api.ImpactFailedChange
 	}
 	return out

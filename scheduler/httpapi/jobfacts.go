@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -55,6 +56,14 @@ type jobFacts struct {
 	quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
 	credentials               credentialFacts
+
+	builds atomic.Pointer[jobBuilds] // see buildsOf
+}
+
+// jobBuilds are the builds of a job's current deploy and of its tasks.
+type jobBuilds struct {
+	list  []api.Build
+	terms []string // by which a search finds them
 }
 
 // wantedInstances returns how many instances of a job should serve.

@@ -48,8 +48,8 @@ func testSearch(t *testing.T) {
 		"deploy web/prod/cart 1 (message: Speed up the shop's cart)",
 		"job web/prod/workshop (name: web/prod/workshop)"}, w.find("SHOP"), "whole words come first")
 	require.Equal(t, []string{"deploy web/prod/cart 1 (author: ben)"}, w.find("ben shop"))
-	require.Equal(t, []string{"deploy web/prod/cart 1 (commit: https://git.example.com/web/commit/4be1c0ffee)"},
-		w.find("4be1c0"))
+	require.Equal(t, []string{"job web/prod/cart (build: 4be1c0ffee)",
+		"deploy web/prod/cart 1 (commit: https://git.example.com/web/commit/4be1c0ffee)"}, w.find("4be1c0"))
 	require.Equal(t, []string{"job web/prod/shop (owner: ann@example.com)"}, w.find("ann@"))
 	require.Equal(t, []string{"run " + run + " (group: nightly-7)"}, w.find("nightly"))
 	require.Equal(t, []string{"agent host-1 (host: host-1)"}, w.find("host-1"))

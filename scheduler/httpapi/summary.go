@@ -48,7 +48,7 @@ func (s clusterHandlers) getSummary(
 // completeAttention merges the problems of repositories and deploy groups with those of jobs, and truncates the
 // problems and the impacts to the most urgent.
 func (s clusterHandlers) completeAttention(out *api.Summary, v *engine.View, c *caller) {
-	all := append(quarantineProblems(out.Quarantines), s.clusterProblems(v)...)
+	all := slices.Concat(quarantineProblems(out.Quarantines), s.clusterProblems(v), groupProblems(v, c))
 	if s.Repositories != nil {
 		all = append(all, repositoryProblems(s.Repositories.List(v, c.asReader()))...)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/internal/buildname"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -18,6 +19,15 @@ type Specs struct {
 type ParsedSpec struct {
 	Spec     api.Spec
 	Schedule *cron.Schedule
+
+	buildOnce sync.Once
+	build     buildname.Build
+}
+
+// Build returns the build that the spec runs.
+func (p *ParsedSpec) Build() buildname.Build {
+	p.buildOnce.Do(func() { p.build = buildname.Of(p.Spec) })
+	return p.build
 }
 
 // maxSpecs bounds the cache. Beyond it, the whole cache is cleared.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/buildname"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -28,6 +29,8 @@ type Query struct {
 	Words []string              // in lower case; all of them must match
 	Sees  func(job string) bool // whether the user may see a job
 	Limit int                   // how many matches to return at most
+	// Builds returns the texts that identify the builds which a job runs. They change with its tasks.
+	Builds func(*record.Job) []string
 }
 
 // Match is a record that matches a query.
@@ -177,13 +180,19 @@ func (f *finder) searchJobs() {
 	var deployed []*record.Job // jobs with deploys that may match
 	for _, j := range f.index.jobTexts(f.view) {
 		own, deploys := j.value.text[:j.value.deploysStart], j.value.text[j.value.deploysStart:]
-		if !containsAll(j.value.text, f.Words) || !f.Sees(j.record.Key) || f.isHidden(j.record) {
+		matchesOwn, matchesText := containsAll(own, f.Words), containsAll(j.value.text, f.Words)
+		var builds []field
+		if !matchesOwn {
+			builds = f.matchingBuilds(j.record)
+		}
+		isCandidate := matchesText || len(builds) > 0
+		if !isCandidate || !f.Sees(j.record.Key) || f.isHidden(j.record) {
 			continue
 		}
-		if containsAll(own, f.Words) {
-			f.consider(api.FoundJob, j.record, 0, j.value.fields...)
+		if matchesOwn || len(builds) > 0 {
+			f.consider(api.FoundJob, j.record, 0, append(slices.Clip(j.value.fields), builds...)...)
 		}
-		if f.containsAny(deploys) {
+		if matchesText && f.containsAny(deploys) {
 			deployed = append(deployed, j.record)
 		}
 	}
@@ -202,6 +211,22 @@ func (f *finder) searchJobs() {
 			return true
 		})
 	}
+}
+
+// matchingBuilds returns a field for each build of a job that contains a word, or abbreviates a word that is a hash.
+func (f *finder) matchingBuilds(job *record.Job) (fields []field) {
+	for _, term := range f.Builds(job) {
+		build := newField("build", term)
+		if f.containsAny(build.lower) {
+			fields = append(fields, build)
+		}
+		for _, word := range f.Words {
+			if buildname.Abbreviates(build.lower, word) {
+				fields = append(fields, field{name: build.name, text: term, lower: word})
+			}
+		}
+	}
+	return fields
 }
 
 // containsAll reports whether a text contains all words.
