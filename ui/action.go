@@ -26,6 +26,8 @@ type action struct {
 	explain   string // what will happen
 	danger    bool   // show the button as dangerous; for production jobs, also require the job's name to be typed
 	fields    func(*visit) ([]field, error)
+	// basis identifies the state that the form is about. If that changes, the user must confirm again. It may be nil.
+	basis func(*visit, []field) (uint64, error)
 	// preview returns lines that describe the effect of submitting the form with its current values. It may be nil.
 	preview func(v *visit, form url.Values) ([]string, error)
 	// do returns a message for the next page, and the path of that page, or "" for the object's own. The
@@ -36,7 +38,7 @@ type action struct {
 // field is an input in the form of an action.
 type field struct {
 	Name, Label, Help string
-	Type              string // "" for text; or number, checkbox, textarea, select, secret
+	Type              string // "" for text; or number, checkbox, textarea, select, secret, hidden
 	Value             string
 	Options           []string // for a select
 	Required          bool
@@ -64,6 +66,8 @@ type form struct {
 	Confirm    string // text that must be typed
 	Error      string
 	Preview    []string // what the action would do
+	// Basis and Previewed are sent back with the form, for checkCurrent.
+	Basis, Previewed string
 }
 
 // Label, Explain and Danger give templates access to the action.
@@ -85,6 +89,7 @@ func (f form) Dismiss() string {
 func (f *form) loadPreview(v *visit, values url.Values) (err error) {
 	if f.preview != nil {
 		f.Preview, err = f.preview(v, values)
+		f.Previewed = fmt.Sprintf("%s%x", f.inputsDigest(values), digestOf(f.Preview))
 	}
 	return err
 }
@@ -103,6 +108,9 @@ func (f *form) fill(values url.Values) {
 	seen := map[string]int{}
 	for i := range f.Fields {
 		input := &f.Fields[i]
+		if input.Type == "hidden" { // it describes the form as it is shown now
+			continue
+		}
 		if all := values[input.Name]; input.Type != "secret" && seen[input.Name] < len(all) {
 			input.Value = all[seen[input.Name]]
 		} else {
@@ -130,9 +138,9 @@ func (h actionHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	status := http.StatusOK
+	status, basisErr := http.StatusOK, f.loadBasis(v)
 	if r.Method == http.MethodGet {
-		if err := f.loadPreview(v, f.values()); err != nil {
+		if err := cmp.Or(basisErr, f.loadPreview(v, f.values())); err != nil {
 			f.Error = problemText(err)
 		}
 	} else {
@@ -142,12 +150,14 @@ func (h actionHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		note, next, err := "", "", error(nil)
 		previewOnly := f.Previews() && r.PostForm.Get("preview") != ""
-		if previewOnly {
+		switch {
+		case basisErr != nil:
+			f.Basis = r.PostForm.Get(basisField)
+			err = basisErr
+		case previewOnly:
 			err = f.loadPreview(v, r.PostForm)
-		} else if f.Confirm != "" && strings.TrimSpace(r.PostForm.Get("confirm")) != f.Confirm {
-			err = fmt.Errorf("type %s to confirm", f.Confirm)
-		} else {
-			note, next, err = h.a.do(v, r.PostForm)
+		default:
+			note, next, err = f.submit(v, r.PostForm)
 		}
 		if err == nil && !previewOnly {
 			v.setNote(w, v.warnings.appendTo(note))
@@ -160,6 +170,17 @@ func (h actionHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.fill(r.PostForm)
 	}
 	h.s.render(w, v, status, "action", h.a.label, f)
+}
+
+// submit performs the action, if its form is current and confirmed.
+func (f *form) submit(v *visit, values url.Values) (note, next string, err error) {
+	if err := f.checkCurrent(v, values); err != nil {
+		return "", "", err
+	}
+	if f.Confirm != "" && strings.TrimSpace(values.Get("confirm")) != f.Confirm {
+		return "", "", fmt.Errorf("type %s to confirm", f.Confirm)
+	}
+	return f.do(v, values)
 }
 
 // readForm parses the submitted form. It first checks that a role of the visitor allows the operation.
@@ -195,7 +216,7 @@ func (v *visit) confirmationText() string {
 	if isProduction(v.job()) {
 		return v.job()
 	}
-	jobs := v.r.URL.Query()["job"]
+	jobs := v.selectedJobs()
 	if slices.ContainsFunc(jobs, isProduction) {
 		return english.Plural(len(jobs), "job", "jobs")
 	}

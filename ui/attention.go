@@ -16,6 +16,8 @@ func attentionPath(a api.Attention) string {
 		return pathOf("ui/agents", a.Agent)
 	case a.Repository != "":
 		return pathOf("ui/repositories", a.Repository)
+	case a.DeployGroup != "":
+		return deployGroupPath(a.DeployGroup)
 	case a.Job == "":
 		return ""
 	case a.Volume != "":
@@ -35,7 +37,7 @@ func attentionPath(a api.Attention) string {
 // nextStep is a link to the details of a problem.
 type nextStep struct{ Label, Path string }
 
-// nextStepOf returns where to look into a problem. The path is "" for a quarantined deploy group, which has no page.
+// nextStepOf returns where to look into a problem.
 func nextStepOf(a api.Attention) nextStep {
 	step := nextStep{Path: attentionPath(a)}
 	switch {
@@ -45,6 +47,8 @@ func nextStepOf(a api.Attention) nextStep {
 		step.Label = "Agent"
 	case a.Repository != "":
 		step.Label = "Repository"
+	case a.DeployGroup != "":
+		step.Label = "Deploy group"
 	case a.Volume != "":
 		step.Label = "Volumes"
 	case a.Group != "":

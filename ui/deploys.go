@@ -69,14 +69,11 @@ func (d *deployPage) Active() bool { return d.EndedAt == nil }
 
 func (s *Server) addDeployPages() {
 	s.addPage(deployRoute, "deploy", func(v *visit) (string, any, error) {
-		n, err := v.deployNumber()
+		d, err := v.selectedDeploy()
 		if err != nil {
 			return "", nil, err
 		}
-		d, err := v.Deploy(v.ctx(), v.job(), n)
-		if err != nil {
-			return "", nil, err
-		}
+		n := d.Number
 		p := &deployPage{Deploy: d, JobPath: pathOf("ui/jobs", v.job()), Path: pathOf("ui/jobs", v.job(), "deploys", n)}
 		if d.From != 0 && d.Spec != nil {
 			before, err := v.Deploy(v.ctx(), v.job(), d.From)
@@ -91,6 +88,7 @@ func (s *Server) addDeployPages() {
 		*visit, uint32, string,
 	) error) *action {
 		return &action{name: name, operation: operation, label: label, explain: explain, danger: danger,
+			basis:  deployBasis,
 			fields: func(*visit) ([]field, error) { return []field{reasonField()}, nil },
 			do: func(v *visit, form url.Values) (string, string, error) {
 				n, err := v.deployNumber()
@@ -114,12 +112,7 @@ func (s *Server) addDeployPages() {
 				_, err := v.ResumeDeploy(v.ctx(), v.job(), n, reason, writeOptions())
 				return err
 			}),
-		deployAction("promote", "promote-deploy", "Promote", "Ends the wait of this step, and begins the next.",
-			"The deploy goes to its next step.", false,
-			func(v *visit, n uint32, _ string) error {
-				_, err := v.PromoteDeploy(v.ctx(), v.job(), n, false, writeOptions())
-				return err
-			}),
+		promoteAction(),
 		deployAction("cancel", "cancel-deploy", "Cancel and roll back",
 			"Ends the deploy. Instances return to the last deploy that succeeded, if there is one.",
 			"The deploy is cancelled.", true,
@@ -128,6 +121,45 @@ func (s *Server) addDeployPages() {
 				return err
 			}),
 	)
+}
+
+// promoteAction promotes only the step that its form has shown.
+func promoteAction() *action {
+	return &action{name: "promote", operation: "promote-deploy", label: "Promote", basis: deployBasis,
+		explain: "Ends the wait of this step, and begins the next.",
+		fields: func(v *visit) ([]field, error) {
+			d, err := v.selectedDeploy()
+			if err != nil || d.Rollout == nil {
+				return nil, err
+			}
+			return []field{{Name: "step", Type: "hidden", Value: fmt.Sprint(d.Rollout.Step),
+				Help: fmt.Sprintf("This is step %d of %d.", d.Rollout.Step, d.Rollout.Steps)}}, nil
+		},
+		do: func(v *visit, form url.Values) (string, string, error) {
+			d, err := v.selectedDeploy()
+			if err != nil {
+				return "", "", err
+			}
+			step, _ := strconv.ParseUint(form.Get("step"), 10, 32) // the form of an older scheduler has none
+			if step != 0 && d.Rollout != nil && d.Rollout.Step != int(step) {
+				return "", "", errOutdated
+			}
+			path := pathOf("v1/jobs", d.Job, "deploys", d.Number, "promote")
+			err = v.post(path, api.PromoteRequest{Step: uint32(step)}, new(api.WrittenDeploy))
+			if rejectsField(err, "step") {
+				_, err = v.PromoteDeploy(v.ctx(), d.Job, d.Number, false, writeOptions())
+			}
+			return "The deploy goes to its next step.", "", err
+		}}
+}
+
+// selectedDeploy returns the deploy in the path.
+func (v *visit) selectedDeploy() (*api.Deploy, error) {
+	n, err := v.deployNumber()
+	if err != nil {
+		return nil, err
+	}
+	return v.Deploy(v.ctx(), v.job(), n)
 }
 
 // deployNumber returns the deploy number in the path.

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -22,24 +23,27 @@ type editPage struct {
 	Plan          *api.Plan
 	Problem       *api.Problem
 	Source        jobSource
+	Basis         string // an editBasis; "" in the form of an older scheduler
+	Conflict      *editConflict
 }
 
 func (s *Server) addEditPages() {
 	s.addPage(jobRoute+"/edit", "edit", func(v *visit) (string, any, error) {
-		text, err := v.specText()
+		e, err := v.loadEditedJob()
+		if err != nil {
+			return "", nil, err
+		}
+		text, err := v.specText(e.job)
 		return "Edit " + v.job(), &editPage{
 			Job: v.job(), Path: pathOf("ui/jobs", v.job()), Text: text, Source: loadJobSource(v),
+			Basis: e.basis().String(),
 		}, err
 	})
 	s.router.HandleFunc(jobRoute+"/edit", s.handleEdit).Methods(http.MethodPost)
 }
 
 // specText returns the current spec as it was deployed, as YAML.
-func (v *visit) specText() (string, error) {
-	j, err := v.Job(v.ctx(), v.job())
-	if err != nil {
-		return "", err
-	}
+func (v *visit) specText(j *api.Job) (string, error) {
 	spec, err := v.OriginalSpec(v.ctx(), v.job(), j.Deploy)
 	if err != nil {
 		return "", err
@@ -89,24 +93,13 @@ func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 		Text:    r.PostFormValue("spec"),
 		Message: r.PostFormValue("message"),
 		Confirm: v.confirmationText(),
+		Basis:   cmp.Or(r.PostFormValue("rebase"), r.PostFormValue(basisField)),
 	}
-	var deploy api.Deploy
-	spec, err := s.JSON(p.Text)
-	if err == nil {
-		if r.PostFormValue("do") != "deploy" {
-			err = v.post("/v1/jobs/"+v.job()+"/plan", spec, &p.Plan)
-			if err == nil {
-				p.Plan.Changes = withJSONValues(p.Plan.Changes)
-			}
-		} else if p.Confirm != "" && strings.TrimSpace(r.PostFormValue("confirm")) != p.Confirm {
-			err = &api.Problem{
-				Title: "Not confirmed", Detail: "Type " + p.Confirm + " to confirm: preview the changes again.",
-			}
-		} else {
-			err = v.post("/v1/jobs/"+v.job()+"/deploys", map[string]any{"spec": spec, "message": p.Message}, &deploy)
+	deploy, err := p.submit(v)
+	if deploy != nil {
+		if len(deploy.Warnings) > 0 {
+			v.setNote(w, "Warning: "+strings.Join(deploy.Warnings, "; "))
 		}
-	}
-	if err == nil && deploy.Number != 0 {
 		http.Redirect(w, r, pathOf("ui/jobs", v.job(), "deploys", deploy.Number), http.StatusSeeOther)
 		return
 	}
@@ -117,8 +110,57 @@ func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusOK
 	if p.Problem != nil {
 		status = http.StatusUnprocessableEntity
+	} else if p.Conflict != nil {
+		status = http.StatusConflict
 	}
 	s.render(w, v, status, "edit", "Edit "+v.job(), p)
+}
+
+// submit returns the deploy of the text, or else adds its plan or its conflict to the page.
+func (p *editPage) submit(v *visit) (*api.WrittenDeploy, error) {
+	spec, err := v.ui.JSON(p.Text)
+	if err != nil {
+		return nil, err
+	}
+	request := map[string]any{"spec": spec, "message": p.Message}
+	var opened editBasis
+	if p.Basis != "" {
+		if opened, err = parseEditBasis(p.Basis); err != nil {
+			return nil, err
+		}
+		p.Conflict, err = v.findEditConflict(opened)
+		if err != nil || p.Conflict != nil {
+			return nil, err
+		}
+		request["based_on"] = opened.intent
+	}
+	if v.r.PostFormValue("do") != "deploy" {
+		if err = v.post("/v1/jobs/"+v.job()+"/plan", spec, &p.Plan); err == nil {
+			p.Plan.Changes = withJSONValues(p.Plan.Changes)
+		}
+		return nil, err
+	}
+	if p.Confirm != "" && strings.TrimSpace(v.r.PostFormValue("confirm")) != p.Confirm {
+		return nil, &api.Problem{
+			Title: "Not confirmed", Detail: "Type " + p.Confirm + " to confirm: preview the changes again.",
+		}
+	}
+	deploy, err := v.postDeploy(request)
+	var problem *api.Problem
+	if errors.As(err, &problem) && problem.Type == api.ProblemSuperseded {
+		p.Conflict, _ = v.findEditConflict(opened) // without it, the problem still names the newer change
+	}
+	return deploy, err
+}
+
+func (v *visit) postDeploy(request map[string]any) (deploy *api.WrittenDeploy, err error) {
+	path := "/v1/jobs/" + v.job() + "/deploys"
+	err = v.post(path, request, &deploy)
+	if rejectsField(err, "based_on") {
+		delete(request, "based_on")
+		err = v.post(path, request, &deploy)
+	}
+	return deploy, err
 }
 
 // post sends JSON to the API as the visitor.

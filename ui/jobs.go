@@ -252,7 +252,7 @@ func instanceOf(t api.Task) int {
 func jobActions() []*action {
 	reason := func(*visit) ([]field, error) { return []field{reasonField()}, nil }
 	return []*action{
-		{name: "scale", operation: "scale-job", label: "Scale",
+		{name: "scale", operation: "scale-job", label: "Scale", basis: jobBasis,
 			explain: "Sets how many instances run. A deploy that names a number changes it again.",
 			fields: func(v *visit) ([]field, error) {
 				j, err := v.Job(v.ctx(), v.job())
@@ -281,14 +281,18 @@ func jobActions() []*action {
 				if err != nil {
 					return "", "", err
 				}
+				precondition, err := v.jobPrecondition(form)
+				if err != nil {
+					return "", "", err
+				}
 				if d == 0 {
-					_, err = v.ScaleJob(v.ctx(), v.job(), n, writeOptions())
+					_, err = v.ScaleJob(v.ctx(), v.job(), n, precondition)
 				} else {
-					_, err = v.ScaleJobFor(v.ctx(), v.job(), n, d, writeOptions())
+					_, err = v.ScaleJobFor(v.ctx(), v.job(), n, d, precondition)
 				}
 				return fmt.Sprintf("%s now has %s.", v.job(), english.Plural(n, "instance", "instances")), "", err
 			}},
-		{name: "pause", operation: "pause-job", label: "Pause", danger: true,
+		{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: jobBasis,
 			explain: "Stops all instances of a service, and starts nothing new until the job is resumed. " +
 				"Runs that have started continue, but those of workflows start no further tasks.",
 			fields: func(*visit) ([]field, error) {
@@ -302,19 +306,23 @@ func jobActions() []*action {
 				if err != nil {
 					return "", "", err
 				}
+				precondition, err := v.jobPrecondition(form)
+				if err != nil {
+					return "", "", err
+				}
 				if d == 0 {
-					_, err = v.PauseJob(v.ctx(), v.job(), form.Get("reason"), writeOptions())
+					_, err = v.PauseJob(v.ctx(), v.job(), form.Get("reason"), precondition)
 				} else {
-					_, err = v.PauseJobFor(v.ctx(), v.job(), form.Get("reason"), d, writeOptions())
+					_, err = v.PauseJobFor(v.ctx(), v.job(), form.Get("reason"), d, precondition)
 				}
 				return v.job() + " is paused.", "", err
 			}},
-		{name: "resume", operation: "resume-job", label: "Resume", explain: "Starts the job again.",
+		{name: "resume", operation: "resume-job", label: "Resume", basis: jobBasis, explain: "Starts the job again.",
 			do: func(v *visit, _ url.Values) (string, string, error) {
 				_, err := v.ResumeJob(v.ctx(), v.job(), writeOptions())
 				return v.job() + " is resumed.", "", err
 			}},
-		{name: "bounce", operation: "bounce-job", label: "Restart all",
+		{name: "bounce", operation: "bounce-job", label: "Restart all", basis: jobBasis,
 			explain: "Replaces every instance by a new one of the same spec. " +
 				"Each keeps running until its replacement is ready.",
 			fields: func(*visit) ([]field, error) {
@@ -329,7 +337,7 @@ func jobActions() []*action {
 				return deployResult(d, err, "All instances are being replaced.")
 			}},
 		rollbackAction(),
-		{name: "skip-health", operation: "skip-health", label: "Ignore health checks", danger: true,
+		{name: "skip-health", operation: "skip-health", label: "Ignore health checks", danger: true, basis: jobBasis,
 			explain: "Instances count as ready as soon as they run, for a while. Use it when the checks are wrong, " +
 				"not the service.",
 			fields: func(*visit) ([]field, error) {
@@ -356,11 +364,15 @@ func jobActions() []*action {
 				_, err := v.ResumeAutoscaling(v.ctx(), v.job(), writeOptions())
 				return v.job() + " is autoscaled again.", "", err
 			}},
-		{name: "remove", operation: "remove-job", label: "Remove", danger: true,
+		{name: "remove", operation: "remove-job", label: "Remove", danger: true, basis: jobBasis,
 			explain: "Stops all tasks of the job and deletes it, with its deploys. Its history is retained.",
 			fields:  reason,
 			do: func(v *visit, form url.Values) (string, string, error) {
-				_, err := v.RemoveJobWithReason(v.ctx(), v.job(), form.Get("reason"), writeOptions())
+				precondition, err := v.jobPrecondition(form)
+				if err != nil {
+					return "", "", err
+				}
+				_, err = v.RemoveJobWithReason(v.ctx(), v.job(), form.Get("reason"), precondition)
 				return v.job() + " is being removed.", "/ui/jobs", err
 			}},
 	}

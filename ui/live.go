@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,7 +37,10 @@ const (
 )
 
 // Change identifies the objects that an event is about. Fields that do not apply are empty.
-type Change struct{ Job, Task, Agent, Host string }
+type Change struct {
+	Job, Task, Agent, Host string
+	Members                []string // jobs of a deploy group
+}
 
 // liveHub tracks the open live views and rate-limits their rendering.
 type liveHub struct {
@@ -324,7 +328,9 @@ func changeFilter(path string, jobs map[string]bool) func(Change) bool {
 	parts := strings.Split(strings.TrimPrefix(path, "/ui/"), "/")
 	switch {
 	case jobOfPath(path) != "":
-		return func(c Change) bool { return jobs[c.Job] }
+		return func(c Change) bool {
+			return jobs[c.Job] || slices.ContainsFunc(c.Members, func(job string) bool { return jobs[job] })
+		}
 	case parts[0] == "tasks" && len(parts) >= 2:
 		return func(c Change) bool { return c.Task == parts[1] }
 	case parts[0] == "agents" && len(parts) >= 2 && !strings.Contains(parts[1], "="): // not an area

@@ -19,7 +19,7 @@ func (s *Server) addPoolPages() {
 	})
 	s.addActions("/ui/pools", &action{name: "set", operation: "set-pool", label: "Set pool",
 		explain: "Creates a pool, or changes its slots and stages. Running tasks keep their slots.",
-		fields:  poolFields, do: setPool,
+		fields:  poolFields, basis: fieldsBasis, do: setPool,
 	}, &action{name: "remove", operation: "remove-pool", label: "Remove", danger: true,
 		explain: "Removes the pool, unless a workflow uses it.",
 		do: func(v *visit, _ url.Values) (string, string, error) {

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -11,29 +12,47 @@ import (
 )
 
 func rollbackAction() *action {
-	return &action{name: "rollback", operation: "roll-back", label: "Roll back", danger: true,
+	return &action{name: "rollback", operation: "roll-back", label: "Roll back", danger: true, basis: jobBasis,
 		explain: "Deploys the spec of an earlier deploy again. While a deploy is in progress, it undoes that one.",
 		fields: func(v *visit) ([]field, error) {
 			j, err := v.Job(v.ctx(), v.job())
 			if err != nil {
 				return nil, err
 			}
-			to := field{Name: "to", Label: "To deploy", Type: "number", Value: v.query("to")}
+			to := field{Name: "to", Label: "To deploy", Type: "number", Value: v.query("to"), Required: true}
 			if to.Value == "" && j.RollbackTo != 0 {
 				to.Value = fmt.Sprint(j.RollbackTo)
 			}
 			return []field{to, {Name: "message", Label: "Reason"}}, nil
 		},
 		preview: previewRollback,
-		do: func(v *visit, form url.Values) (string, string, error) {
-			to, err := rollbackTarget(form)
-			if err != nil {
-				return "", "", err
-			}
-			r := api.RollbackRequest{To: to, DeployNotes: api.DeployNotes{Message: form.Get("message")}}
-			d, err := v.Rollback(v.ctx(), v.job(), r, writeOptions())
-			return deployResult(d, err, "The rollback has begun.")
-		}}
+		do:      rollBack,
+	}
+}
+
+// rollBack returns to the deploy in the form, and never to a default, which may have changed since it was shown.
+func rollBack(v *visit, form url.Values) (note, next string, err error) {
+	r := api.RollbackRequest{DeployNotes: api.DeployNotes{Message: form.Get("message")}, BasedOn: submittedBasis(form)}
+	r.To, err = rollbackTarget(form)
+	if err != nil {
+		return "", "", err
+	}
+	if r.To == 0 {
+		return "", "", errors.New("enter the number of the deploy to return to")
+	}
+	precondition, err := v.jobPrecondition(form)
+	if err != nil {
+		return "", "", err
+	}
+	d, err := v.Rollback(v.ctx(), v.job(), r, precondition)
+	if rejectsField(err, "based_on") {
+		r.BasedOn = nil
+		d, err = v.Rollback(v.ctx(), v.job(), r, precondition)
+	}
+	if err == nil && !d.Changed {
+		return deployResult(d, nil, fmt.Sprintf("Nothing to change: the job already has the spec of deploy %d.", r.To))
+	}
+	return deployResult(d, err, "The rollback has begun.")
 }
 
 // PreviewLabel returns the text of the button that refreshes the preview.
@@ -85,6 +104,9 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 	}
 	if len(lines) == 1 {
 		lines = append(lines, "The spec stays the same.")
+	}
+	for _, secret := range to.RollbackSecrets {
+		lines = append(lines, "Uses "+secret.String()+".")
 	}
 	if j.Spec.Before() != nil || to.Spec.Before() != nil {
 		lines = append(lines, "update.before does not run, and its changes are not undone.")

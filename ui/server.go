@@ -98,6 +98,7 @@ func (s *Server) addRoutes() {
 	s.addNowPages()
 	s.addJobPages()
 	s.addDeployPages()
+	s.addDeployGroupPages()
 	s.addEditPages()
 	s.addRunPages()
 	s.addWorkflowPages()

@@ -163,6 +163,9 @@ func (s *Server) addTaskPages() {
 			if err != nil {
 				return "", "", err
 			}
+			if t.EndedAt != nil {
+				return "", "", fmt.Errorf("task %s has ended in the meantime, so nothing was restarted", t.ID)
+			}
 			_, err = v.RestartInstance(v.ctx(), t.Job, instanceOf(*t), form.Get("reason"), writeOptions())
 			return fmt.Sprintf("Instance %d is being replaced.", instanceOf(*t)), pathOf("ui/jobs", t.Job), err
 		}})

@@ -91,7 +91,7 @@ func (s *Server) addTeamPages() {
 
 // setQuotaAction returns the action that sets a quota. The team comes from the request's path or from the form.
 func setQuotaAction(team func(*visit, url.Values) string) *action {
-	return &action{name: "quota", operation: "set-quota", label: "Set quota",
+	return &action{name: "quota", operation: "set-quota", label: "Set quota", basis: fieldsBasis,
 		explain: "Running tasks are not stopped. A deploy that would exceed the quota is rejected, " +
 			"and runs wait until their team uses less.",
 		fields: func(v *visit) ([]field, error) {

@@ -219,7 +219,7 @@ func (v *visit) Within(section string) bool {
 
 // Subject returns what the page is about, for its heading.
 func (v *visit) Subject() string {
-	for _, name := range []string{"task", "agent", "webhook", "token", "run", "repository"} {
+	for _, name := range []string{"task", "agent", "webhook", "token", "run", "repository", "group"} {
 		if v.arg(name) != "" {
 			return v.arg(name)
 		}

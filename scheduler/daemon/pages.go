@@ -60,7 +60,8 @@ func (p *process) watchChanges(ctx context.Context, changed func(ui.Change)) {
 			var events []engine.Published
 			events, err = follower.Next(ctx)
 			for _, e := range events {
-				changed(ui.Change{Job: e.Event.Job, Task: e.Event.Task, Agent: e.Event.Agent, Host: e.Event.Host})
+				changed(ui.Change{Job: e.Event.Job, Task: e.Event.Task, Agent: e.Event.Agent, Host: e.Event.Host,
+					Members: e.Event.About})
 			}
 		}
 		retry.Sleep(ctx, followRetryDelay)

@@ -12,7 +12,7 @@ const keyOf = (form) => prefix + form.action;
 
 /** @param {Element} field */
 const kept = (field) => (field instanceof HTMLInputElement && !['password', 'hidden', 'submit'].includes(field.type) && field.name !== 'confirm')
-  || field instanceof HTMLTextAreaElement || field instanceof HTMLSelectElement;
+  || field instanceof HTMLTextAreaElement || field instanceof HTMLSelectElement || field.hasAttribute('data-kept');
 
 /** @param {Element} field */
 const isBox = (field) => field instanceof HTMLInputElement && field.type === 'checkbox';
@@ -63,7 +63,9 @@ export function restore(root) {
     const draft = JSON.parse(text);
     const values = new Map(draft.values);
     const changed = fieldsOf(form).filter((field) => values.has(field.name) && values.get(field.name) !== valueOf(field));
-    if (changed.length === 0) continue;
+    // A hidden field, such as the revision that a text is based on, returns only with that text.
+    if (changed.every((field) => field.type === 'hidden')) continue;
+    form.querySelector('.preview')?.replaceChildren(); // it is that of other values
     const before = changed.map(valueOf);
     const fill = (/** @type {Field} */ field, /** @type {string} */ value) => {
       if (isBox(field)) /** @type {HTMLInputElement} */ (field).checked = value === 'true';

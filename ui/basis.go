@@ -1,0 +1,122 @@
+package ui
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+// This file keeps a form from acting on something other than what it showed. A form carries its basis, a number for
+// the state that it was opened in, and digests of its preview and of the inputs for that.
+
+const (
+	basisField   = "based_on"
+	previewField = "previewed"
+)
+
+var errOutdated = errors.New("this has changed since the form was opened, so nothing was done: " +
+	"check its current state, and confirm again")
+
+// jobBasis changes when a deploy, rollback, removal or permanent scale of the job is submitted.
+func jobBasis(v *visit, _ []field) (uint64, error) {
+	j, err := v.Job(v.ctx(), v.job())
+	if err != nil {
+		return 0, err
+	}
+	return j.IntentRevision, nil
+}
+
+// fieldsBasis is for a form that is filled with current settings, and writes all of them back.
+func fieldsBasis(_ *visit, fields []field) (uint64, error) { return digestOf(fields), nil }
+
+// deployBasis tells a deploy from one with the same number of a job that was created again.
+func deployBasis(v *visit, _ []field) (uint64, error) {
+	d, err := v.selectedDeploy()
+	if err != nil {
+		return 0, err
+	}
+	return uint64(d.CreatedAt.UnixMilli()), nil
+}
+
+func digestOf(value any) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", value))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// submittedBasis returns the basis in a form. It is nil for a form of an older scheduler.
+func submittedBasis(form url.Values) *uint64 {
+	basis, err := strconv.ParseUint(form.Get(basisField), 10, 64)
+	if err != nil {
+		return nil
+	}
+	return &basis
+}
+
+// loadBasis notes the current state in a form.
+func (f *form) loadBasis(v *visit) error {
+	if f.basis == nil {
+		return nil
+	}
+	basis, err := f.basis(v, f.Fields)
+	f.Basis = fmt.Sprint(basis)
+	return err
+}
+
+// inputsDigest identifies the values on which a preview depends.
+func (f *form) inputsDigest(values url.Values) string {
+	var inputs []string
+	for _, input := range f.Fields {
+		if input.Name != "message" {
+			inputs = append(inputs, values.Get(input.Name))
+		}
+	}
+	return fmt.Sprintf("%x.", digestOf(inputs))
+}
+
+// checkCurrent returns errOutdated if a submitted form has another basis than f, or if the same inputs now have another
+// preview. It leaves the current preview in f.
+func (f *form) checkCurrent(v *visit, values url.Values) error {
+	isOutdated := values.Has(basisField) && values.Get(basisField) != f.Basis
+	if shown := values.Get(previewField); isOutdated || strings.HasPrefix(shown, f.inputsDigest(values)) {
+		if err := f.loadPreview(v, values); err != nil {
+			return err
+		}
+		isOutdated = isOutdated || f.Previewed != shown
+	}
+	if isOutdated {
+		return errOutdated
+	}
+	return nil
+}
+
+// jobPrecondition returns the options for a write that must not follow a newer change of the job than its form has.
+func (v *visit) jobPrecondition(form url.Values) (client.WriteOptions, error) {
+	basis := submittedBasis(form)
+	if basis == nil {
+		return writeOptions(), nil
+	}
+	j, err := v.Job(v.ctx(), v.job())
+	if err != nil {
+		return client.WriteOptions{}, err
+	}
+	if j.IntentRevision != *basis {
+		return client.WriteOptions{}, errOutdated
+	}
+	return client.WriteOptions{IfMatch: &j.Revision}, nil
+}
+
+// rejectsField reports whether the API has rejected a field of a body, as an older leader does during an upgrade.
+func rejectsField(err error, name string) bool {
+	var p *api.Problem
+	return errors.As(err, &p) && slices.ContainsFunc(p.Errors, func(f api.ProblemField) bool {
+		return strings.TrimPrefix(f.Location, "body.") == name
+	})
+}

@@ -1,0 +1,92 @@
+package ui
+
+import (
+	"net/url"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+const deployGroupRoute = "/ui/deploy-groups/{group}"
+
+func deployGroupPath(id string) string { return pathOf("ui/deploy-groups", id) }
+
+// deployGroupPage shows a deploy group and its members.
+type deployGroupPage struct {
+	*api.DeployGroup
+	Path      string
+	MayCancel bool
+}
+
+// MemberState returns the state of a member in a word or two.
+func (p *deployGroupPage) MemberState(m api.DeployGroupEntry) string {
+	switch {
+	case m.Removed:
+		return "removed"
+	case m.SupersededBy != "":
+		return string(api.DeploySuperseded)
+	case m.State != "":
+		return string(m.State)
+	case m.Deploy != 0:
+		return "no longer kept"
+	case p.State == api.DeployInProgress && p.isAhead(m):
+		return "waiting"
+	}
+	return "no deploy"
+}
+
+// isAhead reports whether no later member has a deploy.
+func (p *deployGroupPage) isAhead(m api.DeployGroupEntry) bool {
+	for _, other := range slices.Backward(p.Members) {
+		if other.Job == m.Job || other.Deploy != 0 {
+			return other.Job == m.Job
+		}
+	}
+	return false
+}
+
+func (s *Server) addDeployGroupPages() {
+	s.addPage(deployGroupRoute, "deploygroup", func(v *visit) (string, any, error) {
+		g, err := v.Group(v.ctx(), v.arg("group"))
+		if err != nil {
+			return "", nil, err
+		}
+		p := &deployGroupPage{DeployGroup: g, Path: deployGroupPath(g.ID), MayCancel: g.State == api.DeployInProgress}
+		for _, m := range g.Members {
+			p.MayCancel = p.MayCancel && v.May("cancel-deploy-group", m.Job)
+		}
+		return "Deploy group " + g.ID, p, nil
+	})
+	s.addActions(deployGroupRoute, &action{name: "cancel", operation: "cancel-deploy-group", danger: true,
+		label:   "Cancel and roll back",
+		explain: "Ends the group. Jobs that it has deployed are rolled back, and those that it has created are removed.",
+		fields:  func(*visit) ([]field, error) { return []field{reasonField()}, nil },
+		do: func(v *visit, form url.Values) (string, string, error) {
+			_, err := v.CancelGroup(v.ctx(), v.arg("group"), form.Get("reason"), writeOptions())
+			return "The group is being cancelled.", "", err
+		}})
+}
+
+// groupLink names a deploy group. Path is "" if the visitor may not see the group, or it is no longer kept.
+type groupLink struct{ ID, Path string }
+
+// GroupLink returns the link to a deploy group.
+func (v *visit) GroupLink(id string) groupLink {
+	if _, err := v.Group(v.ctx(), id); err != nil {
+		return groupLink{ID: id}
+	}
+	return groupLink{id, deployGroupPath(id)}
+}
+
+// selectedJobs returns the jobs of the deploy group in the path, or else those in the query.
+func (v *visit) selectedJobs() (jobs []string) {
+	if v.arg("group") == "" {
+		return v.r.URL.Query()["job"]
+	}
+	if g, err := v.Group(v.ctx(), v.arg("group")); err == nil { // otherwise, the action fails too
+		for _, m := range g.Members {
+			jobs = append(jobs, m.Job)
+		}
+	}
+	return jobs
+}
