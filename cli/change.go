@@ -48,11 +48,15 @@ func removeCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := a.confirm(yes, fmt.Sprintf("Remove %s, a %s with %s on agents?",
-				args[0], job.Kind, english.Count(placedTasks(job.Tasks), "task"))); err != nil {
-				return err
+			precondition := client.WriteOptions{IfMatch: &job.Revision}
+			if !yes {
+				question := fmt.Sprintf("Remove %s, a %s with %s on agents?",
+					args[0], job.Kind, english.Count(placedTasks(job.Tasks), "task"))
+				if precondition, err = a.confirmJob(cmd.Context(), c, job, question); err != nil {
+					return err
+				}
 			}
-			w, err := c.RemoveJob(cmd.Context(), args[0], client.WriteOptions{IfMatch: &job.Revision})
+			w, err := c.RemoveJob(cmd.Context(), args[0], precondition)
 			if err != nil {
 				return err
 			}

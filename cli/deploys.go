@@ -200,6 +200,9 @@ func printDeploy(o *output, d *api.Deploy, failureLog []string) {
 	for _, s := range d.Signatures {
 		facts.addField("  signed", formatSignature(s))
 	}
+	for _, name := range slices.Sorted(maps.Keys(d.Secrets)) {
+		facts.addField("  secret", fmt.Sprintf("%s, version %d", name, d.Secrets[name]))
+	}
 	facts.addField("  began", o.clock(d.CreatedAt))
 	facts.addField("  ended", o.optionalClock(d.EndedAt))
 	facts.addField("  took", o.elapsed(&d.CreatedAt, d.EndedAt))

@@ -14,9 +14,9 @@ func findCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "find WORDS", Aliases: []string{"search"}, Short: "Find jobs, tasks, runs, deploys and agents",
 		Args: cobra.MinimumNArgs(1),
-		Long: `Finds jobs by name, owner or label; agents by host; tasks by port or the beginning of
-their ID; runs by ID or group; and deploys by message, author, link or git hash. All
-words must match. The best matches come first.`,
+		Long: `Finds jobs by name, owner, label, or the build that they run, such as its Git hash; agents
+by host; tasks by port or the beginning of their ID; runs by ID or group; and deploys by
+message, author, link or Git hash. All words must match. The best matches come first.`,
 		Example: "  perigee find checkout\n  perigee find 31744\n  perigee find ann cart",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			found, err := c.Search(cmd.Context(), strings.Join(args, " "), 0)

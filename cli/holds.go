@@ -199,8 +199,18 @@ func confirmMajority(a *app, cmd *cobra.Command, c *client.Client, f *holdFlags,
 	if err != nil || len(chosen) < 3 || 2*len(chosen) <= len(agents) {
 		return nil // the scheduler reports an invalid selection
 	}
-	return a.confirm(false,
-		fmt.Sprintf("%s %d of %d agents?", strings.ToUpper(cmd.Name()[:1])+cmd.Name()[1:], len(chosen), len(agents)))
+	verb := strings.ToUpper(cmd.Name()[:1]) + cmd.Name()[1:]
+	if err := a.confirm(false, fmt.Sprintf("%s %d of %d agents?", verb, len(chosen), len(agents))); err != nil {
+		return err
+	}
+	if agents, err = c.Agents(cmd.Context()); err != nil {
+		return err
+	}
+	current, err := filter.apply(agents)
+	if err == nil && !slices.EqualFunc(chosen, current, func(x, y api.Agent) bool { return x.Host == y.Host }) {
+		return changedMeanwhile("the matching agents")
+	}
+	return err
 }
 
 // maxHostsNamed is the maximum number of agents to list by name.

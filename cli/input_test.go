@@ -28,7 +28,7 @@ func captureRequests(t *testing.T, environ []string, args ...string) string {
 		fmt.Fprintf(&requests, "%s %s?%s %s %s\n", r.Method, r.URL.Path, r.URL.Query().Encode(), body,
 			r.Header.Get("Authorization"))
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(`{"items":[]}`))
+		_, _ = w.Write([]byte(`{"job":"web/prod/a","items":[]}`))
 	}))
 	defer s.Close()
 	var out bytes.Buffer

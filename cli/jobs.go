@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/buildname"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -155,12 +156,19 @@ func fetchNewest[T any](n int, get func(limit int, cursor string) (*api.Page[T],
 
 func printJobs(o *output, jobs []api.Job) {
 	header := []string{"JOB", "KIND", "STATE", "TASKS", "DEPLOY"}
+	hasBuilds := slices.ContainsFunc(jobs, func(j api.Job) bool { return len(j.Builds) > 0 })
+	if hasBuilds {
+		header = append(header, "BUILD")
+	}
 	if o.wide {
 		header = append(header, "CREATED", "CHANGED", "REVISION")
 	}
 	printList(o, jobs, "No matching jobs. `perigee deploy FILE` creates one, and `perigee init` writes a file.",
 		append(header, "NOTE"), func(j api.Job) []string {
 			row := []string{j.Job, string(j.Kind), o.state(j.Status()), summarizeTasks(j), formatLatestDeploy(o, j)}
+			if hasBuilds {
+				row = append(row, buildname.Summarize(j.Builds))
+			}
 			if o.wide {
 				row = append(row, o.ago(j.CreatedAt)+" ago", o.ago(j.UpdatedAt)+" ago", fmt.Sprint(j.Revision))
 			}

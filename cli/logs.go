@@ -19,7 +19,7 @@ func logsCommand(a *app) *cobra.Command {
 	var lines int
 	var grep, since, process string
 	c := &cobra.Command{
-		Use: "logs JOB[/INSTANCE|/RUN]|TASK", Short: "Show the output of tasks", Args: cobra.ExactArgs(1),
+		Use: "logs JOB[/INSTANCE|/RUN]|TASK...", Short: "Show the output of tasks", Args: cobra.MinimumNArgs(1),
 		Long: `Shows the last lines that tasks wrote, on the stream that they wrote them to. For a service,
 these are the tasks of all instances, with the instance in front of each line; for a cron or
 batch job, the latest run. If the newest attempt has written nothing yet, because it waits to
@@ -32,20 +32,20 @@ task, by default the first that failed. JOB/RUN shows what has failed, or else e
 --since and --grep show the lines of all instances or runs, and of their earlier attempts,
 in the order in which they were written.
 
+Several arguments, or patterns such as 'web/prod/*', show one job after the other, with the
+job in front of each line. -f follows all jobs that match when it starts.
+
 --process shows the output of a sidecar or hook, which ` + "`perigee task show`" + ` lists by name.
 
 -f follows the output, including that of tasks that start later; for a cron or batch job,
 that of all active runs. With -o json, each line is an object with the job, the instance
 or run, the task and the line.`,
 		Example: "  perigee logs -f web/devel/hello\n  perigee logs --stderr -n -1 web/devel/hello/0\n" +
-			"  perigee logs --previous web/devel/hello/0\n  perigee logs --since 10m --grep timeout web/devel/hello",
+			"  perigee logs --previous web/devel/hello/0\n  perigee logs --since 10m --grep timeout web/devel/hello\n" +
+			"  perigee logs -f 'web/prod/worker-*'",
 		ValidArgsFunction: completeTargets(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			a.outages.isFollowing = follow
-			t, err := logTarget(cmd.Context(), a.output, c, args[0])
-			if err != nil {
-				return err
-			}
 			if previous && follow {
 				return usageErrorf("--previous shows a finished attempt: leave out --follow")
 			}
@@ -60,12 +60,8 @@ or run, the task and the line.`,
 					o.Lines = -1
 				}
 			}
-			merged := since != "" || grep != ""
-			switch {
-			case merged && previous:
+			if isSearch(o) && previous {
 				return usageErrorf("--since and --grep include all attempts: leave out --previous")
-			case merged && t.task != "":
-				return usageErrorf("--since and --grep need a job, an instance or a run, not a task")
 			}
 			r := &logReader{
 				output:   a.output,
@@ -76,21 +72,10 @@ or run, the task and the line.`,
 				previous: previous,
 			}
 			r.selectStreams(stdout, stderr, grep != "")
-			if t.job != "" && isWorkflow(cmd.Context(), c, t.job) {
-				if merged || previous {
-					return usageErrorf(
-						"--since, --grep and --previous need one task of a workflow: write it as JOB/RUN/TASK")
-				}
-				w, err := resolveWorkflowRun(cmd.Context(), c, args[0])
-				if err != nil {
-					return err
-				}
-				return r.printWorkflow(cmd.Context(), w)
+			if selectsSeveral(args) {
+				return r.printSeveral(cmd.Context(), args, o)
 			}
-			if merged {
-				return r.jobReader(t, o).read(cmd.Context())
-			}
-			return r.run(cmd.Context(), t)
+			return r.printSource(cmd.Context(), args[0], o)
 		}),
 	}
 	c.Flags().BoolVar(&stdout, "stdout", false, "only stdout; with --stderr, both on stdout")
@@ -118,6 +103,36 @@ type logReader struct {
 	lines    int    // number of existing lines to show; -1 for all
 	follow   bool
 	previous bool
+	// namesJobs is set if the output has several jobs, so that each line starts with its own.
+	namesJobs bool
+}
+
+// isSearch reports whether --since or --grep is set.
+func isSearch(o client.JobLogOptions) bool { return !o.From.IsZero() || o.Grep != "" }
+
+// printSource prints the log that one argument names.
+func (r *logReader) printSource(ctx context.Context, arg string, o client.JobLogOptions) error {
+	t, err := logTarget(ctx, r.output, r.client, arg)
+	if err != nil {
+		return err
+	}
+	if isSearch(o) && t.task != "" {
+		return usageErrorf("--since and --grep need a job, an instance or a run, not a task")
+	}
+	if t.job != "" && isWorkflow(ctx, r.client, t.job) {
+		if isSearch(o) || r.previous {
+			return usageErrorf("--since, --grep and --previous need one task of a workflow: write it as JOB/RUN/TASK")
+		}
+		w, err := resolveWorkflowRun(ctx, r.client, arg)
+		if err != nil {
+			return err
+		}
+		return r.printWorkflow(ctx, w)
+	}
+	if isSearch(o) {
+		return r.jobReader(t, o).read(ctx)
+	}
+	return r.run(ctx, t)
 }
 
 func (r *logReader) run(ctx context.Context, t target) error {

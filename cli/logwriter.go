@@ -35,7 +35,9 @@ func (r *logReader) writer(task, name string, withPrefix bool) *logWriter {
 	if r.isJSON() {
 		w.encode = r.marshal
 	}
-	if withPrefix {
+	if r.namesJobs {
+		w.prefix = r.linePrefix(name)
+	} else if withPrefix {
 		w.prefix = r.linePrefix(w.source)
 	}
 	return w

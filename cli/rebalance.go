@@ -40,6 +40,12 @@ but slowly. Without arguments, it covers all services that you may deploy.`,
 				return err
 			}
 			r.Plan = false
+			if !yes { // other services may have become uneven during the question
+				r.Jobs = nil
+				for _, m := range found.Moves {
+					r.Jobs = append(r.Jobs, m.Job)
+				}
+			}
 			if found, err = c.Rebalance(cmd.Context(), r, client.WriteOptions{}); err != nil {
 				return err
 			}

@@ -38,16 +38,17 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 			if err := checkFor(cmd, duration); err != nil {
 				return err
 			}
+			var precondition client.WriteOptions
 			if n == 0 && !yes {
-				if err := a.confirmScaleToZero(cmd.Context(), c, args[0]); err != nil {
+				if precondition, err = a.confirmScaleToZero(cmd.Context(), c, args[0]); err != nil {
 					return err
 				}
 			}
 			var w *api.Written
 			if duration != 0 {
-				w, err = c.ScaleJobFor(cmd.Context(), args[0], n, duration, client.WriteOptions{})
+				w, err = c.ScaleJobFor(cmd.Context(), args[0], n, duration, precondition)
 			} else {
-				w, err = c.ScaleJob(cmd.Context(), args[0], n, client.WriteOptions{})
+				w, err = c.ScaleJob(cmd.Context(), args[0], n, precondition)
 			}
 			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
 			if err == nil && wait {
@@ -87,13 +88,13 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 
 // confirmScaleToZero asks before all instances of a production job stop. Released scripts pass no --yes, so it asks
 // only on a terminal.
-func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name string) error {
+func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name string) (client.WriteOptions, error) {
 	if !a.canAsk() {
-		return nil
+		return client.WriteOptions{}, nil
 	}
 	job, err := c.Job(ctx, name)
 	if err != nil || !job.IsProduction() {
-		return err
+		return client.WriteOptions{}, err
 	}
-	return a.confirm(false, "Stop all instances of "+name+"?")
+	return a.confirmJob(ctx, c, job, "Stop all instances of "+name+"?")
 }

@@ -246,6 +246,12 @@ func printStatus(o *output, s *jobStatus) {
 	printMesosAway(o, j)
 	printJobAttention(o, j)
 	printJobSources(o, s.Sources)
+	if j.SecretWait != "" {
+		o.println(o.paint(yellow, j.SecretWait))
+	}
+	if g := j.DeployGroup; g != nil {
+		o.printf("%s; see `perigee deploy-group show %s`\n", o.paint(yellow, "deploy group "+g.ID+" "+g.Effect), g.ID)
+	}
 	if j.Spec != nil && j.Spec.Image != "" {
 		o.println("image " + formatValue(j.Spec.Image))
 	}

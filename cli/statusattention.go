@@ -92,6 +92,8 @@ func detailsCommand(kind api.Kind, a api.Attention) string {
 		return "agent show " + a.Host
 	case a.Repository != "":
 		return "repository show " + a.Repository
+	case a.DeployGroup != "":
+		return "deploy-group show " + a.DeployGroup
 	case a.Volume != "":
 		return "volume list " + a.Job
 	case a.Deploy != 0:

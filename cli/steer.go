@@ -167,22 +167,28 @@ func bounceCommand(a *app) *cobra.Command {
 	var r api.BounceRequest
 	var notes noteFlags
 	var wait waitFlags
+	var yes bool
 	c := &cobra.Command{
-		Use: "bounce JOB", Short: "Replace all tasks of a service, with the same spec", Args: cobra.ExactArgs(1),
+		Use: "bounce JOB...", Short: "Replace all tasks of a service, with the same spec", Args: cobra.MinimumNArgs(1),
 		Long: `Replaces all tasks of a service without changing its spec. For each instance, a new task
 starts, and the old one stops once the new one is ready. With update.stop_first, the old
 task stops first. This also happens, one instance at a time, if no agent has capacity for
-both. --incremental replaces one instance after the other.`,
+both. --incremental replaces one instance after the other.` + bulkHelp,
 		ValidArgsFunction: completeJobs(a, api.KindService),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			r.DeployNotes, err = notes.notes()
 			if err != nil {
 				return err
+			}
+			if selectsSeveral(args) {
+				a.outages.isFollowing = !wait.detached()
+				return bulkBounce(c, r, wait, yes).run(cmd, a, c, args)
 			}
 			return bounceJob(cmd.Context(), a.output, c, args[0], r, wait)
 		}),
 	}
 	c.Flags().BoolVar(&r.Incremental, "incremental", false, "one instance after the other")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before bouncing several services")
 	notes.add(c)
 	wait.add(c)
 	return c
@@ -224,11 +230,12 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 
 // restartJob offers to bounce a service. A script must say `bounce`, since it may have lost the instance by mistake.
 func restartJob(ctx context.Context, a *app, c *client.Client, job, reason string) error {
-	if j, err := c.Job(ctx, job); err != nil || j.Kind != api.KindService || !a.canAsk() {
+	j, err := c.Job(ctx, job)
+	if err != nil || j.Kind != api.KindService || !a.canAsk() {
 		return wholeJobError(ctx, c, job, "name one of its instances, JOB/0; `perigee bounce JOB` replaces all",
 			"it has runs and no instances; `perigee run JOB` starts one, `perigee kill JOB/RUN` ends one")
 	}
-	if err := a.confirm(false, "Restart all instances of "+job+", as `perigee bounce` does?"); err != nil {
+	if _, err := a.confirmJob(ctx, c, j, "Restart all instances of "+job+", as `perigee bounce` does?"); err != nil {
 		return err
 	}
 	return bounceJob(ctx, a.output, c, job, api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}},

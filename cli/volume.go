@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -195,13 +196,32 @@ func (r notifyingReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
+// confirmVolume asks about a volume, and fails if its state or use changes during the question.
+func (a *app) confirmVolume(
+	ctx context.Context, c *client.Client, shown *api.PersistentVolume, yes bool, question string,
+) error {
+	if err := a.confirm(yes, question); err != nil || yes {
+		return err
+	}
+	v, err := c.Volume(ctx, shown.ID)
+	if err != nil {
+		return err
+	}
+	hasSameOwner := v.Abandoned == shown.Abandoned && v.Orphaned == shown.Orphaned
+	cameIntoUse := v.Task != "" && shown.Task == ""
+	if v.State != shown.State || !hasSameOwner || cameIntoUse {
+		return changedMeanwhile("volume " + v.ID)
+	}
+	return nil
+}
+
 func reattachVolumeCommand(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use: "reattach VOLUME", Short: "Give an abandoned volume back to its instance", Args: cobra.ExactArgs(1),
 		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
 			question := "Restart the instance on " + v.Describe() + ", and abandon the volumes that it has got since?"
-			if err := a.confirm(yes || !v.Abandoned, question); err != nil {
+			if err := a.confirmVolume(cmd.Context(), c, v, yes || !v.Abandoned, question); err != nil {
 				return err
 			}
 			changed, err := c.ReattachVolume(cmd.Context(), v.ID, v.Job, client.WriteOptions{})
@@ -231,7 +251,7 @@ func abandonVolumeCommand(a *app) *cobra.Command {
 			if v.Task != "" && !v.Abandoned {
 				a.warn("this stops task " + v.Task + " at once, regardless of the job's availability")
 			}
-			if err := a.confirm(yes || v.Abandoned, question); err != nil {
+			if err := a.confirmVolume(cmd.Context(), c, v, yes || v.Abandoned, question); err != nil {
 				return err
 			}
 			changed, err := c.AbandonVolume(cmd.Context(), v.ID, v.Job, client.WriteOptions{})
@@ -269,7 +289,7 @@ func removeVolumeCommand(a *app) *cobra.Command {
 			if force && !forget {
 				question, remove = strings.TrimSpace(v.EraseWarning()+" "+question), c.ForceRemoveVolume
 			}
-			if err := a.confirm(yes, question); err != nil {
+			if err := a.confirmVolume(cmd.Context(), c, v, yes, question); err != nil {
 				return err
 			}
 			changed, err := remove(cmd.Context(), v.ID, v.Job, client.WriteOptions{})

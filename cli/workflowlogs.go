@@ -180,7 +180,11 @@ func (l *workflowLog) printRun(ctx context.Context, job, id string) error {
 		return nil
 	}
 	w := l.writer(run.Task, job+"/"+id, false)
-	w.prefix = l.linePrefix(plain.Line(run.Part.Label()))
+	label := plain.Line(run.Part.Label())
+	if l.namesJobs {
+		label = l.job + "/" + l.run + "/" + label
+	}
+	w.prefix = l.linePrefix(label)
 	switch found, err := l.printTask(ctx, w); {
 	case err != nil && ctx.Err() == nil:
 		l.warn(fmt.Sprintf("the log of %s cannot be read: %v", run.Part.Label(), err))
