@@ -58,3 +58,9 @@
   error: 1 of 3 instances keep failing
   cause: text for people
   reason: The error says "keep failing" instead of "is crash-looping".
+
+- test: e2e TestDeploy_FromABuild
+  at: deploy_build_test.go:69
+  error: repeats an earlier request
+  cause: wrong result
+  reason: A retried build reported that its version was deployed, although a later build had replaced it.

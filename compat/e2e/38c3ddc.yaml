@@ -190,3 +190,9 @@
 - endless: e2e TestVolumes_Cron
   cause: conflict with 102349f9
   reason: It polls for reserved CPUs, and may miss the short runs. The test of 102349f9 requires none without a run.
+
+- test: e2e TestDeploy_FromABuild
+  at: deploy_build_test.go:68
+  error: repeats an earlier request
+  cause: wrong result
+  reason: A retried build reported that its version was deployed, although a later build had replaced it.

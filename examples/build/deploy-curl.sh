@@ -17,10 +17,31 @@ answer=$(mktemp)
 token=$(mktemp)
 trap 'rm -f "$answer" "$token"' EXIT
 [ -z "${PERIGEE_TOKEN:-}" ] || echo "Authorization: Bearer $PERIGEE_TOKEN" >"$token"
-send() { curl -sS ${PERIGEE_CA:+--cacert "$PERIGEE_CA"} -o "$answer" -H @"$token" --retry 10 --retry-delay 3 --retry-connrefused "$@"; }
+
+# send CURL_ARGUMENT... saves the response in $answer, and its status in $code. All requests are idempotent, so it
+# repeats them for about two minutes of a failover. curl's own --retry gives up if a connection breaks.
+send() {
+	local status
+	for _ in {1..40}; do
+		status=0
+		code=$(curl -sS ${PERIGEE_CA:+--cacert "$PERIGEE_CA"} -o "$answer" -w '%{http_code}' -H @"$token" \
+			--connect-timeout 10 --max-time 330 "$@") || status=$?
+		case $status:$code in
+		0:408 | 0:429 | 0:50[0234]) ;;
+		0:2??) return ;;
+		0:*) break ;;
+		[123]:* | 60:* | 77:* | 127:*) exit $status ;; # a wrong URL or certificate, or no curl
+		esac
+		sleep 3
+	done
+	[ $status = 0 ] || exit $status
+	echo "The request was refused with $code:" >&2
+	cat "$answer" >&2
+	exit 1
+}
 
 # field NAME prints the first field of that name in the last response, if there is one.
-field() { { grep -o "\"$1\": *\"\?[^\",}]*" "$answer" || true; } | head -n 1 | sed 's/^[^:]*: *"\{0,1\}//'; }
+field() { { grep -Eo "\"$1\": *(\"[^\"]*|[^\",}]*)" "$answer" || true; } | head -n 1 | sed 's/^[^:]*: *"\{0,1\}//'; }
 
 # scaling prints the state of the job's scaling in the last response, if there is one.
 scaling() { tr -d ' \n' <"$answer" | sed -n 's/.*"scaling":{"state":"\([a-z_]*\)".*/\1/p'; }
@@ -30,16 +51,8 @@ object=$(sed '1s/^\[//; $s/]$//' "$spec")
 
 # The idempotency key makes retries safe: the request is executed only once. It has the job, since
 # a build may deploy several.
-code=$(send -w '%{http_code}' -X POST "$deploys" -H 'Content-Type: application/json' -H "Idempotency-Key: $BUILD_TAG-$job" \
-	-d "{\"spec\": $object, \"author\": \"jenkins\", \"message\": \"$BUILD_TAG\"}")
-case $code in
-200 | 201) ;;
-*)
-	echo "The deploy was refused with $code:" >&2
-	cat "$answer" >&2
-	exit 1
-	;;
-esac
+send -X POST "$deploys" -H 'Content-Type: application/json' -H "Idempotency-Key: $BUILD_TAG-$job" \
+	-d "{\"spec\": $object, \"author\": \"jenkins\", \"message\": \"$BUILD_TAG\"}"
 number=$(field number)
 echo "deploy $number of $job, for $BUILD_TAG"
 
@@ -47,7 +60,7 @@ echo "deploy $number of $job, for $BUILD_TAG"
 if [ "$(field state)" = succeeded ] && [ -n "$(scaling)" ]; then
 	while [ "$(scaling)" = in_progress ]; do
 		sleep 2
-		send -f "${deploys%/deploys}"
+		send "${deploys%/deploys}"
 	done
 	state=$(scaling)
 	echo "scaling of $job: ${state:-superseded}"
@@ -59,7 +72,11 @@ fi
 # (update.on_failure: pause), or after five minutes.
 state=$(field state)
 while { [ "$state" = in_progress ] || [ "$state" = rolling_back ]; } && [ -z "$(field failed)" ]; do
-	send -f "$deploys/$number?wait=5m"
+	if [ "$(field held)" = first ]; then
+		echo "deploy $number of $job starts when the job is resumed"
+		exit 0
+	fi
+	send "$deploys/$number?wait=5m"
 	state=$(field state)
 done
 reason=$(field reason)

@@ -43,7 +43,7 @@ case $status in
 10) echo "The deploy failed. Instances stay on what they run." ;;
 11) echo "The deploy failed and was rolled back." ;;
 12) echo "The deploy was cancelled and rolled back." ;;
-13) echo "The deploy was superseded by a later one." ;;
+13) echo "A later deploy, rollback or removal has superseded this build." ;;
 14) echo "The deploy failed and is paused: resume, roll back or cancel it." ;;
 124 | 130) echo "The deploy continues in the background." ;;
 *) echo "The deploy did not start." ;;

@@ -150,6 +150,9 @@ func (s groupHandlers) startGroup(
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, slices.Concat(warnings...))
 	}
+	if err == nil && out.Replayed != "" {
+		replayOf(ctx, s.Scheduler.View()).correctGroup(&out.Body, body.Specs)
+	}
 	return out, err
 }
 

@@ -154,6 +154,9 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
 	}
 	out.Body.Failures = append(out.Body.Failures, s.deployFailures(s.Scheduler.View(), job.Key())...)
+	if out.Replayed != "" {
+		replayOf(ctx, s.Scheduler.View()).correctPut(&out.Body, job.Spec())
+	}
 	return out, nil
 }
 

@@ -37,6 +37,9 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	if out.Body.Scaling != nil || (!result.Began && out.Body.State == api.DeployFailed) {
 		out.Body.Failures = s.deployFailures(v, result.Job)
 	}
+	if result.Repeated {
+		replayOf(ctx, v).correctDeploy(&out.Body, op, result.Began)
+	}
 	return out, nil
 }
 

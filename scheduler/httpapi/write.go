@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -102,9 +103,33 @@ func parseWriteRequest(w http.ResponseWriter, r *http.Request, maxBody int64, op
 	}
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%s %s?%s\n", r.Method, r.URL.EscapedPath(), r.URL.RawQuery)
-	sum.Write(in.body)
+	sum.Write(withoutBasedOn(in.body))
 	in.digest = hex.EncodeToString(sum.Sum(nil))
 	return in, nil
+}
+
+// withoutBasedOn returns a body without that field. Like If-Match, it does not identify a request: a command that is
+// repeated with its key has read a newer revision.
+func withoutBasedOn(body []byte) []byte {
+	const field = "based_on"
+	if !bytes.Contains(body, []byte(field)) {
+		return body
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	if open, _ := d.Token(); open != json.Delim('{') {
+		return body
+	}
+	for d.More() {
+		start := d.InputOffset()
+		name, err := d.Token()
+		if err != nil || d.Decode(new(json.RawMessage)) != nil {
+			break
+		}
+		if name == field {
+			return slices.Concat(body[:start], body[d.InputOffset():])
+		}
+	}
+	return body
 }
 
 // checkContentType requires that a body is sent as JSON. It also accepts the default type of curl -d, since

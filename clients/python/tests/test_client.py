@@ -40,6 +40,13 @@ class DeployTest(unittest.TestCase):
                 client.deploy(failing(good), idempotency_key=first.job)
             self.assertEqual((caught.exception.deploy.number, caught.exception.deploy.state), (2, "rolled_back"))
 
+    def test_retry_of_a_replaced_deploy_fails(self):
+        old = {**service("exec sleep 3600"), "instances": 0}
+        client.deploy(old, idempotency_key=old["job"])
+        client.deploy({**old, "command": "exec sleep 3601"})
+        with self.assertRaisesRegex(perigee.DeployFailed, "superseded.* another spec, from deploy 2"):
+            client.deploy(old, idempotency_key=old["job"])
+
     def test_scaling_waits_for_the_instances(self):
         good = {**service("exec sleep 3600"), "stop": {"grace": "1s"}}
         client.deploy(good)

@@ -105,7 +105,8 @@ class Client:
         differs. In both cases it first waits for the instances, and raises DeployFailed if they keep failing or miss
         update.deadline.
 
-        With supersede, a deploy in progress is replaced instead of causing a Problem.
+        With supersede, a deploy in progress is replaced instead of causing a Problem. A call that repeats an
+        idempotency_key raises DeployFailed if the job has got another spec since, and names the deploy of that.
         """
         deadline = Deadline(timeout)
         spec = _single_spec(spec)
