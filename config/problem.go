@@ -50,7 +50,7 @@ func (e *Error) Unwrap() []error {
 
 func (e *Error) Error() string {
 	var b strings.Builder
-	for i, p := range e.Problems {
+	for i, p := range mergeRepeated(e.Problems) {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
