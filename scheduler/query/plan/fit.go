@@ -35,6 +35,9 @@ func (p *planner) startsTasks() bool {
 // for the next wave.
 func (p *planner) simulatePlacement() {
 	p.Fit = api.PlanFit{Fits: true, Agents: len(p.observed.Agents), Summary: "nothing has to be placed"}
+	if p.Action == api.PlanNone { // a trial would cost time for each agent
+		return
+	}
 	f, err := p.newTrial()
 	if err != nil { // a constraint of a newer version
 		p.Fit.Fits, p.Fit.Summary = false, err.Error()
