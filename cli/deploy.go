@@ -26,6 +26,8 @@ type deployFlags struct {
 	yes       bool
 	key       string
 	wait      waitFlags
+	// independent deploys each file on its own, instead of all as one group.
+	independent bool
 	// keepsOtherProjects is set by an import, whose user has not seen the names of the jobs.
 	keepsOtherProjects bool
 }
@@ -73,6 +75,10 @@ files are deployed one after the other, in order. If one fails, those before it 
 rolled back. Pools that the file declares are set with it. A directory stands for all job
 files in it and below.
 
+With --independent, each file is deployed on its own, several at a time, and there may be more
+than 50 jobs. No file starts after a few have failed; run the command again to continue. A job
+that somebody else deploys, rolls back or removes in the meantime keeps that change.
+
 If only the number of instances differs, the service is scaled without a deploy. The command
 still waits for the instances, and fails if they crash-loop or miss update.deadline. So does
 repeating it, until they are ready.
@@ -83,7 +89,8 @@ Exit status: 0 succeeded, 10 failed, 11 rolled back, 12 cancelled, 13 superseded
 14 failed and paused (update.on_failure: pause), 124 still running after --timeout.
 Ctrl-C stops watching, not the deploy.`,
 		Example: `  perigee deploy checkout.yaml --stage prod --set githash=9f86d08 --message 'build 811'
-  perigee deploy checkout.yaml --stage prod --set githash=9f86d08 --yes --timeout 30m --idempotency-key build-811`,
+  perigee deploy checkout.yaml --stage prod --set githash=9f86d08 --yes --timeout 30m --idempotency-key build-811
+  perigee deploy workers/ --independent --stage prod --set githash=9f86d08`,
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return deployFiles(cmd.Context(), a, f.file.paths(args), f)
@@ -91,6 +98,8 @@ Ctrl-C stops watching, not the deploy.`,
 	}
 	f.file.add(c)
 	namesVar(c, &f.only, "only", "deploy only this job of the file, as NAME or team/stage/name; may be repeated")
+	c.Flags().BoolVar(&f.independent, "independent", false,
+		"deploy each file on its own, several at a time; a failure rolls back only its file")
 	f.addSubmitFlags(c)
 	c.Flags().BoolVar(&f.supersede, "supersede", false, "the same as --replace")
 	must(c.Flags().MarkHidden("supersede"))
@@ -127,6 +136,24 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	if err != nil {
 		return err
 	}
+	d := &submission{output: a.output, client: c, manifest: m, notes: notes, flags: f}
+	if f.independent && len(jobs) > 0 {
+		return deployFleet(ctx, a, d)
+	}
+	if len(jobs) > api.MaxGroup {
+		return groupTooLarge("this deploy", len(jobs), "`perigee deploy --independent` deploys each file on its own")
+	}
+	return d.deployTogether(ctx, a)
+}
+
+func groupTooLarge(subject string, jobs int, advice string) error {
+	return &exitError{code: codeInvalid,
+		err: fmt.Errorf("%s has %d jobs, and a group has at most %d jobs: %s", subject, jobs, api.MaxGroup, advice)}
+}
+
+// deployTogether deploys all jobs with one request.
+func (d *submission) deployTogether(ctx context.Context, a *app) error {
+	c, m, f, jobs := d.client, d.manifest, d.flags, d.manifest.Jobs
 	if err := readChecksums(ctx, jobs); err != nil {
 		return err
 	}
@@ -137,7 +164,7 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	if err != nil {
 		return err
 	}
-	isPlanShown, err := confirmDeploy(ctx, a, c, m, pools, f.yes)
+	shown, err := d.confirm(ctx, a, pools, func() ([]*api.Plan, error) { return fetchPlans(ctx, c, m) })
 	if err != nil {
 		return err
 	}
@@ -150,8 +177,9 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	}
 	ctx, cancel := withOptionalTimeout(ctx, f.wait.timeout)
 	defer cancel()
-	d := &submission{output: a.output, client: c, manifest: m, pools: pools, notes: notes, flags: f}
-	if !isPlanShown {
+	d.pools = pools
+	d.basedOn = revisionsOf(shown)
+	if len(shown) == 0 {
 		d.planWarnings, err = fetchPlanWarnings(ctx, c, m, f.wait.timeout/2)
 		if err != nil {
 			return err
@@ -163,7 +191,7 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	return d.deployJob(ctx)
 }
 
-// submission is a confirmed deploy of job files.
+// submission is a deploy of job files.
 type submission struct {
 	output   *output
 	client   *client.Client
@@ -171,8 +199,10 @@ type submission struct {
 	pools    []poolChange
 	notes    api.DeployNotes
 	flags    deployFlags
+	// basedOn has the revisions of the plans that the user has confirmed, by job.
+	basedOn map[string]uint64
 	// planWarnings are printed only once the deploy is accepted, so that they do not bury an error.
-	planWarnings []jobWarning
+	planWarnings []jobText
 }
 
 // send calls start with the pools that the request has to carry.
@@ -194,24 +224,38 @@ func (d *submission) deployJob(ctx context.Context) error {
 	o, c, f := d.output, d.client, d.flags
 	var w *api.WrittenDeploy
 	err := d.send(ctx, func(pools map[string]api.PoolRequest) (err error) {
-		w, err = c.StartDeploy(ctx, &api.DeployRequest{
-			Spec: &d.manifest.Jobs[0].Spec, DeployNotes: d.notes, Replace: f.supersede, Resume: f.resume, Pools: pools,
-		}, client.WriteOptions{IdempotencyKey: f.key})
+		r := f.jobRequest(&d.manifest.Jobs[0].Spec, d.notes, d.basedOn)
+		r.Pools = pools
+		w, err = c.StartDeploy(ctx, r, client.WriteOptions{IdempotencyKey: f.key})
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	w.Warnings = d.withPlanWarnings(w.Warnings)
-	if len(w.Failures) > 0 {
+	if len(w.Failures) > 0 && w.State != api.DeploySuperseded {
 		return reportUnchanged(ctx, o, c, w)
 	}
 	isScaling := w.Scaling != nil && w.Scaling.State == api.DeployInProgress
-	hasDeployToFollow := w.Began || !w.State.Over()
+	hasDeployToFollow := w.Began || !w.State.Over() || w.State == api.DeploySuperseded
 	if (w.Changed || isScaling) && !hasDeployToFollow {
 		return d.followScaled(ctx, w)
 	}
 	return followStarted(ctx, o, c, w, f.wait)
+}
+
+func (f *deployFlags) jobRequest(spec *api.Spec, notes api.DeployNotes, basedOn map[string]uint64) *api.DeployRequest {
+	r := &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: f.supersede, Resume: f.resume}
+	if revision, ok := basedOn[spec.Job]; ok {
+		r.BasedOn = &revision
+	}
+	return r
+}
+
+func (f *deployFlags) groupRequest(
+	jobs []config.Job, notes api.DeployNotes, basedOn map[string]uint64,
+) *api.DeployGroupRequest {
+	return &api.DeployGroupRequest{Specs: specsOfJobs(jobs), DeployNotes: notes, Replace: f.supersede, BasedOn: basedOn}
 }
 
 // selectJobs selects jobs by name, or all if there are no names.
@@ -245,59 +289,13 @@ func readChecksums(ctx context.Context, jobs []config.Job) error {
 	return nil
 }
 
-// confirmDeploy asks for confirmation if any job or pool requires it. It first shows what the deploy would do.
-func confirmDeploy(
-	ctx context.Context, a *app, c *client.Client, m *config.Manifest, pools []poolChange, yes bool,
-) (isPlanShown bool, err error) {
-	if yes {
-		return false, nil
-	}
-	production, err := productionStages(ctx, c)
-	if err != nil {
-		return false, err
-	}
-	if !a.canAsk() { // released scripts pass --yes only for the default stages
-		production = slices.DeleteFunc(production, func(stage string) bool {
-			return !slices.Contains(api.DefaultProductionStages(), stage)
-		})
-	}
-	var toConfirm []string
-	for _, p := range pools {
-		if p.affects(production) {
-			toConfirm = append(toConfirm, "pool "+p.Name)
-		}
-	}
-	for _, j := range m.Jobs {
-		if j.ConfirmSet && j.Confirm || !j.ConfirmSet && slices.Contains(production, j.Stage) {
-			toConfirm = append(toConfirm, j.Spec.Job)
-		}
-	}
-	if len(toConfirm) == 0 {
-		return false, nil
-	}
-	if a.canAsk() {
-		plans, err := fetchPlans(ctx, c, m)
-		if err != nil {
-			return false, err
-		}
-		printPoolPlans(a.Err, pools)
-		for _, p := range plans {
-			fmt.Fprint(a.Err, planText(a.output, p))
-		}
-	}
-	if n := len(toConfirm); n > 3 {
-		toConfirm = append(toConfirm[:2], fmt.Sprintf("%d more jobs", n-2))
-	}
-	return a.canAsk(), a.confirm(false, fmt.Sprintf("Deploy %s?", strings.Join(toConfirm, ", ")))
-}
-
 // followStarted waits until the deploy that a write has started ends, unless the user does not want to wait.
 func followStarted(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, f waitFlags) error {
 	const paused = "Deploy NUMBER of JOB starts when the job is resumed: `perigee resume JOB`."
 	const started = "Deploy NUMBER of JOB has started: `perigee deploy show JOB NUMBER --watch` follows it."
 	finished := w.State.Over()
 	switch {
-	case finished && !w.Changed:
+	case finished && !w.Changed && w.State != api.DeploySuperseded:
 		return reportUnchanged(ctx, o, c, w)
 	case awaitsResume(&w.Deploy):
 		return printDeployResult(o, w, paused, paused)

@@ -48,7 +48,7 @@ func (d *submission) followScaled(ctx context.Context, w *api.WrittenDeploy) err
 func scaledMembers(ctx context.Context, c *client.Client, g *api.DeployGroup) ([]*api.Job, error) {
 	var scaled []*api.Job
 	for _, m := range g.Members {
-		if m.Deploy != 0 || g.EndedAt == nil {
+		if m.Deploy != 0 || m.SupersededBy != "" || g.EndedAt == nil {
 			continue
 		}
 		job, err := c.Job(ctx, m.Job)

@@ -9,14 +9,14 @@ import (
 	"github.com/perigee-sched/perigee/config"
 )
 
-// jobWarning is a warning of a plan. job is "" if no other job is deployed with it.
-type jobWarning struct{ job, text string }
+// jobText is a text about a job, such as a warning. job is "" if no other job is deployed with it.
+type jobText struct{ job, text string }
 
 // fetchPlanWarnings returns the warnings that `perigee plan` would show. It fails only if no scheduler responds: for
 // any other error, the deploy's own response decides. A timeout keeps a slow plan from using up the deploy's time.
 func fetchPlanWarnings(
 	ctx context.Context, c *client.Client, m *config.Manifest, timeout time.Duration,
-) (warnings []jobWarning, err error) {
+) (warnings []jobText, err error) {
 	ctx, cancel := withOptionalTimeout(ctx, timeout)
 	defer cancel()
 	plans, err := fetchPlans(ctx, c, m)
@@ -26,7 +26,7 @@ func fetchPlanWarnings(
 	case isNotFound(err): // the scheduler is too old to plan this
 		return nil, nil
 	case err != nil:
-		return []jobWarning{{text: "the warnings of `perigee plan` are missing: " + err.Error()}}, nil
+		return []jobText{{text: "the warnings of `perigee plan` are missing: " + err.Error()}}, nil
 	}
 	for _, p := range plans {
 		job := p.Job
@@ -34,7 +34,7 @@ func fetchPlanWarnings(
 			job = ""
 		}
 		for _, text := range p.Warnings {
-			warnings = append(warnings, jobWarning{job, text})
+			warnings = append(warnings, jobText{job, text})
 		}
 	}
 	return warnings, nil

@@ -36,7 +36,7 @@ const (
 	codeDeployFailed = 10  // The deploy failed, and instances keep their current spec.
 	codeRolledBack   = 11  // The deploy failed, and was rolled back.
 	codeCancelled    = 12  // The deploy was cancelled.
-	codeSuperseded   = 13  // The deploy was superseded by a later one.
+	codeSuperseded   = 13  // A later deploy, rollback or removal has superseded the change.
 	codeFailedPaused = 14  // The deploy failed, and is paused because of `update.on_failure: pause`.
 	codeTimedOut     = 124 // `--timeout` expired. The deploy or the runs continue.
 	codeInterrupted  = 130 // The command was interrupted, for example with Ctrl-C.
@@ -84,6 +84,8 @@ func exitCode(err error) int {
 		return codeTimedOut
 	case errors.As(err, &problem) && problem.Type == "urn:perigee:forbidden":
 		return codeRejected
+	case errors.As(err, &problem) && problem.Type == api.ProblemSuperseded:
+		return codeSuperseded
 	case errors.As(err, &problem):
 		return exitCodeForStatus(problem.Status)
 	case errors.As(err, &configErr), errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
@@ -191,6 +193,7 @@ func explainError(err error) string {
 	}
 	text := err.Error()
 	if problem != nil {
+		text = strings.Replace(text, problem.Error(), withSharedFields(problem).Error(), 1)
 		text += tokenAdvice(problem)
 		if isFromProxy := problem.Type == ""; isFromProxy && problem.Status == http.StatusServiceUnavailable {
 			text += "\n" + bypassAdvice

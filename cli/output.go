@@ -26,8 +26,9 @@ type output struct {
 	terminal     bool   // Out is a terminal
 	color        bool
 	now          func() time.Time
-	apiURL       func() string // address of the scheduler in use, for links to its manual; may be nil
-	onDisconnect func(error)   // called when a stream is lost, before it reconnects; may be nil
+	apiURL       func() string  // address of the scheduler in use, for links to its manual; may be nil
+	onDisconnect func(error)    // called when a stream is lost, before it reconnects; may be nil
+	onWarnings   func([]string) // gets the warnings too; may be nil
 }
 
 // outputFormats are the values of --output.
@@ -156,6 +157,9 @@ func (o *output) marshal(v any, indent string) ([]byte, error) {
 
 // warn prints warnings, such as those in a response.
 func (o *output) warn(warnings ...string) {
+	if o.onWarnings != nil {
+		o.onWarnings(warnings)
+	}
 	for _, warning := range warnings {
 		fmt.Fprintln(o.Err, o.paint(yellow, "warning:"), o.linkManual(plain.Line(warning)))
 	}

@@ -26,7 +26,7 @@ func planCommand(a *app) *cobra.Command {
 		Use: "plan FILE...", Short: "Show what a deploy would change", Args: f.requireAny,
 		Long: `Compares the jobs of a file with what is deployed: which fields differ, which instances
 would restart and in which order, and whether the cluster has capacity for them now. It
-changes nothing.
+changes nothing. A change that several jobs share is shown once.
 
 Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is not valid.`,
 		Example:           "  perigee plan checkout.yaml --stage prod --set githash=9f86d08",
@@ -58,20 +58,19 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 func fetchPlans(ctx context.Context, c *client.Client, m *config.Manifest) ([]*api.Plan, error) {
 	jobs, pools := m.Jobs, config.PoolRequests(m.Pools)
 	plans := make([]*api.Plan, len(jobs))
-	// A workflow may need other jobs of the file. Older schedulers have no workflows, and cannot plan jobs together.
-	if len(jobs) > 1 && slices.ContainsFunc(jobs, func(j config.Job) bool { return j.Spec.Kind == api.KindWorkflow }) {
-		req := &api.DeployGroupRequest{}
-		for i := range jobs {
-			req.Specs = append(req.Specs, jobs[i].Spec)
-		}
-		group, err := c.PlanGroupWithPools(ctx, req, pools)
-		if err != nil {
+	if len(jobs) > api.MaxGroup {
+		planner := newBatchPlanner(c, m)
+		if err := planner.run(ctx); err != nil {
 			return nil, err
 		}
-		for i := range group.Plans {
-			plans[i] = &group.Plans[i]
+		for i, result := range planner.results {
+			plans[i] = result.plan
 		}
 		return plans, nil
+	}
+	// A workflow may need other jobs of the file. Older schedulers have no workflows, and cannot plan jobs together.
+	if len(jobs) > 1 && slices.ContainsFunc(jobs, func(j config.Job) bool { return j.Spec.Kind == api.KindWorkflow }) {
+		return planTogether(ctx, c, jobs, pools)
 	}
 	for i := range jobs {
 		var err error
@@ -85,11 +84,7 @@ func fetchPlans(ctx context.Context, c *client.Client, m *config.Manifest) ([]*a
 // showPlans shows plans. The returned error encodes whether there are changes.
 func showPlans(o *output, plans []*api.Plan, pools []poolChange) error {
 	printPoolPlans(poolOutput(o), pools)
-	texts := make([]string, len(plans))
-	for i, p := range plans {
-		texts[i] = planText(o, p)
-	}
-	err := o.show(plans, func() { o.print(strings.Join(texts, "\n")) })
+	err := o.show(plans, func() { o.print(plansText(o, plans)) })
 	changesJobs := slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.Action != api.PlanNone })
 	if err == nil && (changesJobs || slices.ContainsFunc(pools, poolChange.differs)) {
 		return &exitError{code: codeChanges, err: errors.New("there is something to change"), quiet: true}
@@ -97,10 +92,9 @@ func showPlans(o *output, plans []*api.Plan, pools []poolChange) error {
 	return err
 }
 
-func planText(o *output, p *api.Plan) string {
+// effectText describes what a plan does to instances, and whether they fit.
+func effectText(o *output, p *api.Plan) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s\n", o.paint(bold, p.Job), planSummary(o, p))
-	b.WriteString(changesText(o, p.Changes))
 	if n := p.Starts; n > 0 && p.Action != api.PlanCreate {
 		fmt.Fprintf(&b, "  adds %s\n", english.Count(n, "instance"))
 	}
@@ -132,12 +126,6 @@ func planText(o *output, p *api.Plan) string {
 	}
 	if p.Memory != nil {
 		fmt.Fprintf(&b, "  %s\n", describeRunMemory(p.Memory))
-	}
-	for _, warning := range p.Warnings {
-		fmt.Fprintf(&b, "  %s %s\n", o.paint(yellow, "warning:"), warning)
-	}
-	if p.Blocked != "" {
-		fmt.Fprintf(&b, "  %s %s\n", o.paint(red, "would be rejected now:"), p.Blocked)
 	}
 	return b.String()
 }

@@ -56,11 +56,8 @@ func upstreamFirst(jobs []Job) (ordered []Job) {
 		named := pending[name]
 		delete(pending, name)
 		for _, j := range named {
-			for _, upstream := range j.Spec.After {
-				add(upstream.Job)
-			}
-			for _, task := range slices.Sorted(maps.Keys(j.Spec.Tasks)) {
-				add(j.Spec.Tasks[task].Run)
+			for _, upstream := range j.Upstreams() {
+				add(upstream)
 			}
 			ordered = append(ordered, j)
 		}
@@ -71,13 +68,27 @@ func upstreamFirst(jobs []Job) (ordered []Job) {
 	return ordered
 }
 
-// ByFile groups the jobs of a Checkout by the file that lists them.
+// Upstreams returns the jobs that a workflow waits for or runs.
+func (j *Job) Upstreams() (names []string) {
+	for _, upstream := range j.Spec.After {
+		names = append(names, upstream.Job)
+	}
+	for _, task := range slices.Sorted(maps.Keys(j.Spec.Tasks)) {
+		names = append(names, j.Spec.Tasks[task].Run)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// ByFile groups the jobs by the top-level file that lists or includes them.
 func (m *Manifest) ByFile() (files [][]Job) {
-	start := 0
-	for i := range m.Jobs {
-		if end := i + 1; end == len(m.Jobs) || m.Jobs[end].rootFile != m.Jobs[i].rootFile {
-			files, start = append(files, m.Jobs[start:end:end]), end
+	index := map[int]int{}
+	for _, j := range m.Jobs {
+		if _, ok := index[j.rootFile]; !ok {
+			index[j.rootFile] = len(files)
+			files = append(files, nil)
 		}
+		i := index[j.rootFile]
+		files[i] = append(files[i], j)
 	}
 	return files
 }

@@ -59,7 +59,8 @@ func TestDeploy_FromABuild(t *testing.T) {
 		{"step-1", "4a1e", 0, []string{"is new", "4a1e was deployed to test."}},
 		{"step-2", "9f86", 0, []string{"env.VERSION  4a1e → 9f86", "Deploy 2 of " + job + " succeeded"}},
 		// Deployed by the same build.
-		{"step-1", "4a1e", 0, []string{"env.VERSION  9f86 → 4a1e", "Deploy 1 of " + job + " succeeded"}},
+		{"step-1", "4a1e", 13, []string{"env.VERSION  9f86 → 4a1e", "now has another spec, from deploy 2"}},
+		{"step-2", "9f86", 0, []string{"Deploy 2 of " + job + " succeeded"}},
 		{"step-3", "bad", 11, []string{
 			"deploy 3 of " + job + " was rolled back", "    there is no database",
 			"The deploy failed and was rolled back.",
@@ -104,10 +105,19 @@ func TestDeploy_FromABuildWithCurl(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "refused with 409", strings.TrimSpace(out))
 	require.Contains(t, out, "idempotency-key-reused")
+
+	w.Must("pause", job)
+	code, out = runScript(w, "deploy-curl.sh", []string{"BUILD_TAG=" + w.Team + "curl-3"}, job, spec("9f86"))
+	require.Zero(t, code, out)
+	require.Contains(t, out, "starts when the job is resumed")
+	code, out = runScript(w, "deploy-curl.sh", []string{"BUILD_TAG=" + w.Team + "curl-1"}, job, spec("4a1e"))
+	require.Equal(t, 1, code, out)
+	require.Contains(t, out, "now has another spec, from deploy 3")
 }
 
-// If the API requires tokens, the script sends the build's token with each request.
+// If the API requires tokens, the script sends the build's token with each request, also after a broken connection.
 func TestDeploy_FromABuildWithCurlAndAToken(t *testing.T) {
+	t.Parallel()
 	testenv.Program(t, "curl")
 	var requests atomic.Int32
 	scheduler := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -116,7 +126,10 @@ func TestDeploy_FromABuildWithCurlAndAToken(t *testing.T) {
 			return
 		}
 		state := "in_progress"
-		if requests.Add(1) > 1 {
+		switch requests.Add(1) {
+		case 2:
+			panic(http.ErrAbortHandler)
+		case 3:
 			state = "succeeded"
 		}
 		fmt.Fprintf(w, `{"number": 1, "state": %q}`, state)
@@ -128,5 +141,5 @@ func TestDeploy_FromABuildWithCurlAndAToken(t *testing.T) {
 	code, out := runScript(w, "deploy-curl.sh", []string{"BUILD_TAG=1", "PERIGEE_TOKEN=pgt_secret"}, "web/prod/shop",
 		spec)
 	require.Zero(t, code, out)
-	require.EqualValues(t, 2, requests.Load())
+	require.EqualValues(t, 3, requests.Load())
 }

@@ -156,8 +156,9 @@ func parseGroupRequest(ctx context.Context, body []byte) (*api.DeployGroupReques
 		r.addField("specs", api.ProblemField{Message: "is missing or not a list: name the specs to deploy, in order"})
 	case len(list.Items) > api.MaxGroup:
 		r.addField("specs", api.ProblemField{
-			Value:   len(list.Items),
-			Message: fmt.Sprintf("has %d specs: a group has at most %d jobs", len(list.Items), api.MaxGroup),
+			Value: len(list.Items),
+			Message: fmt.Sprintf("has %d specs: a group has at most %d jobs; "+
+				"`perigee deploy --independent` deploys each file on its own", len(list.Items), api.MaxGroup),
 		})
 	default:
 		for i, node := range list.Items {

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// confirm asks for confirmation if any job or pool requires it. It first shows the plans, and returns those.
+func (d *submission) confirm(
+	ctx context.Context, a *app, pools []poolChange, plan func() ([]*api.Plan, error),
+) (shown []*api.Plan, err error) {
+	if d.flags.yes {
+		return nil, nil
+	}
+	production, err := productionStages(ctx, d.client)
+	if err != nil {
+		return nil, err
+	}
+	if !a.canAsk() { // released scripts pass --yes only for the default stages
+		production = slices.DeleteFunc(production, func(stage string) bool {
+			return !slices.Contains(api.DefaultProductionStages(), stage)
+		})
+	}
+	var toConfirm []string
+	for _, p := range pools {
+		if p.affects(production) {
+			toConfirm = append(toConfirm, "pool "+p.Name)
+		}
+	}
+	for _, j := range d.manifest.Jobs {
+		if j.ConfirmSet && j.Confirm || !j.ConfirmSet && slices.Contains(production, j.Stage) {
+			toConfirm = append(toConfirm, j.Spec.Job)
+		}
+	}
+	if len(toConfirm) == 0 {
+		return nil, nil
+	}
+	if a.canAsk() {
+		shown, err = plan()
+		if err != nil {
+			return nil, err
+		}
+		printPoolPlans(a.Err, pools)
+		fmt.Fprint(a.Err, plansText(a.output, shown))
+	}
+	if n := len(toConfirm); n > 3 {
+		toConfirm = append(toConfirm[:2], fmt.Sprintf("%d more jobs", n-2))
+	}
+	return shown, a.confirm(false, fmt.Sprintf("Deploy %s?", strings.Join(toConfirm, ", ")))
+}
+
+// revisionsOf returns the intent revisions of plans, by job. Older schedulers report none, and accept none.
+func revisionsOf(plans []*api.Plan) map[string]uint64 {
+	revisions := map[string]uint64{}
+	for _, p := range plans {
+		if p.IntentRevision != nil {
+			revisions[p.Job] = *p.IntentRevision
+		}
+	}
+	return revisions
+}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/fleet"
+	"github.com/perigee-sched/perigee/internal/english"
+)
+
+// fleetReport is the JSON output of `deploy --independent`.
+type fleetReport struct {
+	Files  []fileReport        `json:"files"`
+	Counts map[fleet.State]int `json:"counts"`
+}
+
+type fileReport struct {
+	File   string      `json:"file"`
+	Jobs   []string    `json:"jobs"`
+	State  fleet.State `json:"state"`
+	Deploy uint32      `json:"deploy,omitempty"`
+	Group  string      `json:"group,omitempty"`
+	Reason string      `json:"reason,omitempty"`
+}
+
+// report prints the summary, and returns an error unless every file has succeeded.
+func (d *fleetDeploy) report(ctx context.Context) error {
+	r := fleetReport{Files: []fileReport{}, Counts: map[fleet.State]int{}}
+	for _, state := range fleet.States {
+		r.Counts[state] = len(d.filesIn(state))
+	}
+	var warnings []jobText
+	for i, f := range d.files {
+		file := fileReport{File: f.jobs[0].File, State: f.State, Deploy: f.deploy, Group: f.group, Reason: d.reason(i)}
+		for _, j := range f.jobs {
+			file.Jobs = append(file.Jobs, j.Spec.Job)
+		}
+		r.Files = append(r.Files, file)
+		warnings = append(warnings, f.warnings...)
+	}
+	for _, w := range shareTexts(warnings) {
+		d.warn(english.List(w.jobs, maxNamesInLine) + ": " + w.text)
+	}
+	if err := d.show(r, func() { d.printSummary(r) }); err != nil {
+		return err
+	}
+	return d.verdict(ctx)
+}
+
+// reason explains the state of a file, or returns "" if it needs no attention.
+func (d *fleetDeploy) reason(file int) string {
+	f, missing := d.files[file], d.queue.Missing(file)
+	switch {
+	case f.err != nil:
+		return explainError(f.err)
+	case f.State == fleet.Paused:
+		return "the deploy continues after `perigee resume JOB`"
+	case f.State == fleet.InProgress && f.deploy == 0 && f.group == "":
+		return "the request was interrupted, and may have taken effect"
+	case f.State == fleet.InProgress:
+		return "the deploy continues without this command"
+	case f.State != fleet.NotStarted:
+		return ""
+	case len(missing) > 0:
+		return "needs " + d.files[missing[0]].name()
+	case d.queue.HasStopped():
+		return fmt.Sprintf("no file starts after %d failures", fleet.MaxFailures)
+	}
+	return "the command ended first"
+}
+
+func (d *fleetDeploy) printSummary(r fleetReport) {
+	var counts []string
+	for _, state := range fleet.States {
+		var reasons []jobText
+		for i, f := range r.Files {
+			if f.State == state && f.Reason != "" {
+				reasons = append(reasons, jobText{d.files[i].name(), f.Reason})
+			}
+		}
+		for _, shared := range shareTexts(reasons) {
+			d.printf("\n%s:\n%s", d.state(string(state)), wrapNames(shared.jobs))
+			for line := range strings.SplitSeq(shared.text, "\n") {
+				d.println("    " + plain.Line(line))
+			}
+		}
+		if n := r.Counts[state]; n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, d.state(string(state))))
+		}
+	}
+	d.printf("\n%s: %s.\n", english.Count(len(d.files), "file"), strings.Join(counts, ", "))
+}
+
+// verdict returns the command's error, which says what repeating it would do.
+func (d *fleetDeploy) verdict(ctx context.Context) error {
+	open := slices.DeleteFunc(slices.Clone(d.files), func(f *fleetFile) bool { return f.State.IsSuccess() })
+	if len(open) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("%d of %s %s not deployed", len(open), english.Count(len(d.files), "file"),
+		english.Agree(len(open), "is", "are"))
+	superseded := d.filesIn(fleet.Superseded)
+	if len(superseded) < len(open) {
+		text += "\nRun the command again to continue. It tries failed files last."
+	}
+	if len(superseded) > 0 {
+		text += fmt.Sprintf("\nThe newer change of %s stays, but running the command again can replace it: "+
+			"first put the change into the file, or leave the file out.",
+			english.ListFunc(superseded, maxNamesInLine, (*fleetFile).name))
+	}
+	return &exitError{code: d.failureCode(ctx), err: errors.New(text)}
+}
+
+// failureCode returns the exit status of the worst outcome.
+func (d *fleetDeploy) failureCode(ctx context.Context) int {
+	var codes []int
+	for _, f := range append(d.filesIn(fleet.Failed), d.filesIn(fleet.Rejected)...) {
+		codes = append(codes, exitCode(f.err))
+	}
+	for _, leavesJobBroken := range []int{codeDeployFailed, codeFailedPaused} {
+		if slices.Contains(codes, leavesJobBroken) {
+			return leavesJobBroken
+		}
+	}
+	switch {
+	case len(codes) > 0:
+		return codes[0]
+	case ctx.Err() != nil:
+		return codeTimedOut // Run replaces it after Ctrl-C
+	}
+	return codeSuperseded
+}

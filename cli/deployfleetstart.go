@@ -1,0 +1,205 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/fleet"
+	"github.com/perigee-sched/perigee/config"
+)
+
+// fleetPageSize is how many jobs or groups `deploy --independent` reads with one request.
+const fleetPageSize = 500
+
+// fleetStart is the state of the cluster when `deploy --independent` began. Its maps are by job.
+type fleetStart struct {
+	jobs   map[string]*api.Job
+	groups map[string]*api.DeployGroup // one that has not ended, or else the newest
+	plans  map[string]plannedJob
+}
+
+// readFleetStart reads the jobs before anything slow, since their revisions decide which changes count as newer.
+func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Manifest) (*fleetStart, error) {
+	s := &fleetStart{jobs: map[string]*api.Job{}, groups: map[string]*api.DeployGroup{}, plans: map[string]plannedJob{}}
+	if err := s.readJobs(ctx, c, m.Jobs); err != nil {
+		return nil, err
+	}
+	a.outages.isFollowing = true
+	if err := outlastFailover(ctx, func() error { return s.readGroups(ctx, c) }); err != nil {
+		return nil, err
+	}
+	if err := readChecksums(ctx, m.Jobs); err != nil {
+		return nil, err
+	}
+	if err := checkProjects(ctx, a.output, c, m.Jobs, false); err != nil {
+		return nil, err
+	}
+	planner := newBatchPlanner(c, m)
+	planner.keepsGoing = true
+	if err := outlastFailover(ctx, func() error { return planner.run(ctx) }); err != nil {
+		return nil, err
+	}
+	for i, j := range m.Jobs {
+		s.plans[j.Spec.Job] = planner.results[i]
+	}
+	if plans := s.plansOf(m.Jobs); len(revisionsOf(plans)) < len(plans) {
+		a.warn("this scheduler is too old to protect changes that others make while the command runs")
+	}
+	return s, nil
+}
+
+func (s *fleetStart) readJobs(ctx context.Context, c *client.Client, jobs []config.Job) error {
+	isRead := map[string]bool{}
+	for _, j := range jobs {
+		prefix := path.Dir(j.Spec.Job)
+		filter := client.JobFilter{Team: api.JobKey(j.Spec.Job).Team(), Stage: j.Stage, Limit: fleetPageSize}
+		for !isRead[prefix] {
+			page, err := c.Jobs(ctx, filter)
+			if err != nil {
+				return err
+			}
+			for _, job := range page.Items {
+				s.jobs[job.Job] = &job
+			}
+			filter.Cursor = page.Next
+			isRead[prefix] = page.Next == ""
+		}
+	}
+	return nil
+}
+
+func (s *fleetStart) readGroups(ctx context.Context, c *client.Client) error {
+	for cursor := ""; ; {
+		page, err := c.Groups(ctx, fleetPageSize, cursor)
+		if err != nil {
+			return err
+		}
+		for _, g := range page.Items {
+			for _, m := range g.Members {
+				if s.groups[m.Job] == nil || !g.State.Over() {
+					s.groups[m.Job] = &g
+				}
+			}
+		}
+		if cursor = page.Next; cursor == "" {
+			return nil
+		}
+	}
+}
+
+// plansOf returns the plans of the jobs that have one.
+func (s *fleetStart) plansOf(jobs []config.Job) (plans []*api.Plan) {
+	for _, j := range jobs {
+		if p := s.plans[j.Spec.Job].plan; p != nil {
+			plans = append(plans, p)
+		}
+	}
+	return plans
+}
+
+// files returns the files of a manifest, with their dependencies.
+func (s *fleetStart) files(m *config.Manifest) (files []*fleetFile) {
+	fileOf := map[string]int{}
+	for i, jobs := range m.ByFile() {
+		files = append(files, s.file(jobs))
+		for _, j := range jobs {
+			fileOf[j.Spec.Job] = i
+		}
+	}
+	for _, j := range m.Jobs {
+		own := fileOf[j.Spec.Job]
+		for _, upstream := range j.Upstreams() {
+			if other, ok := fileOf[upstream]; ok && other != own {
+				files[own].Needs = append(files[own].Needs, other)
+				files[other].isNeeded = true
+			}
+		}
+	}
+	return files
+}
+
+func (s *fleetStart) file(jobs []config.Job) *fleetFile {
+	f := &fleetFile{jobs: jobs, basedOn: map[string]uint64{}}
+	f.State = fleet.Unchanged
+	for _, j := range jobs {
+		planned := s.plans[j.Spec.Job]
+		if planned.err != nil {
+			f.State = fleet.Rejected
+			f.err = planned.err
+			return f
+		}
+		s.addJob(f, planned.plan)
+	}
+	return f
+}
+
+// addJob adds to a file what is known about one of its jobs.
+func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
+	job := s.jobs[p.Job]
+	if p.IntentRevision != nil {
+		f.basedOn[p.Job] = startRevision(job, p)
+	}
+	for _, text := range p.Warnings {
+		f.warnings = append(f.warnings, jobText{p.Job, text})
+	}
+	if at := s.failedAt(p); at.After(f.FailedAt) {
+		f.FailedAt = at
+	}
+	isUnderWay := s.isUnderWay(p)
+	f.IsUnderWay = f.IsUnderWay || isUnderWay
+	hadSpec := p.Action == api.PlanNone && job != nil && job.IntentRevision == *cmp.Or(p.IntentRevision, new(uint64))
+	f.IsBroken = f.IsBroken || hadSpec && hasFailedSpec(job)
+	// For a spec that is not known to run, the response to the request has the verdict.
+	if !hadSpec || isUnderWay || f.IsBroken || job.State == "removing" {
+		f.State = fleet.NotStarted
+	}
+}
+
+// startRevision returns the intent revision that a job had at the start. job is nil if it did not exist.
+func startRevision(job *api.Job, p *api.Plan) uint64 {
+	switch {
+	case job != nil:
+		return job.IntentRevision
+	case p.Action == api.PlanCreate:
+		return *p.IntentRevision
+	}
+	return 0 // somebody has created it since
+}
+
+func hasFailedSpec(job *api.Job) bool {
+	hasFailedScaling := job.Scaling != nil && job.Scaling.State == api.DeployFailed
+	awaitsDecision := job.LatestDeploy != nil && isPausedOnFailure(job.LatestDeploy)
+	return job.DeployFailure() != "" || hasFailedScaling || awaitsDecision
+}
+
+// isUnderWay reports whether a group has the job, or its instances are moving to the planned spec.
+func (s *fleetStart) isUnderWay(p *api.Plan) bool {
+	if g := s.groups[p.Job]; g != nil && !g.State.Over() {
+		return true
+	}
+	job := s.jobs[p.Job]
+	if job == nil || p.Action != api.PlanNone {
+		return false
+	}
+	isDeploying := job.LatestDeploy != nil && job.LatestDeploy.State == api.DeployInProgress
+	isScaling := job.Scaling != nil && !job.Scaling.State.Over()
+	return isScaling || isDeploying
+}
+
+// failedAt returns when the last attempt at a plan began if it has failed, or else zero.
+func (s *fleetStart) failedAt(p *api.Plan) time.Time {
+	hasFailed := func(s api.DeployState) bool { return s != api.DeploySucceeded && s != api.DeployInProgress }
+	if job := s.jobs[p.Job]; job != nil && job.LatestDeploy != nil {
+		if d := job.LatestDeploy; d.Digest == p.Digest && hasFailed(d.State) {
+			return d.CreatedAt
+		}
+	}
+	if g := s.groups[p.Job]; g != nil && hasFailed(g.State) { // it may have removed the job
+		return g.CreatedAt
+	}
+	return time.Time{}
+}

@@ -1,0 +1,24 @@
+package cli
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+)
+
+func TestOutlastFailover_GivesUp(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		for status, want := range map[int]time.Duration{
+			http.StatusBadGateway: 2 * time.Minute, http.StatusConflict: 0,
+		} {
+			start := time.Now()
+			require.Error(t, outlastFailover(t.Context(), func() error { return &api.Problem{Status: status} }))
+			require.Equal(t, want, time.Since(start))
+		}
+	})
+}

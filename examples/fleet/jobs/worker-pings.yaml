@@ -1,0 +1,5 @@
+# yaml-language-server: $schema=../../../docs/job-file.schema.json
+extends: ../templates/worker.yaml
+name: worker-pings
+stages:
+  prod: {instances: 4}
