@@ -25,6 +25,10 @@ func (p *deployGroupPage) MemberState(m api.DeployGroupEntry) string {
 		return "removed"
 	case m.SupersededBy != "":
 		return string(api.DeploySuperseded)
+	case m.Rollback != 0 && p.State == api.DeployRollingBack:
+		return string(api.DeployRollingBack)
+	case m.Rollback != 0 && m.Reason == "": // a failed rollback has a reason
+		return string(api.DeployRolledBack)
 	case m.State != "":
 		return string(m.State)
 	case m.Deploy != 0:

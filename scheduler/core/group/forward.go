@@ -21,7 +21,7 @@ func nextForward(g *record.Group, members []Member) Action {
 	}
 	for _, m := range members {
 		if m.isContested() && !m.HasSpec {
-			return stop(m, "")
+			return stop(members, m, "")
 		}
 	}
 	switch next := slices.IndexFunc(members, func(m Member) bool { return !m.Began }); {
@@ -38,7 +38,7 @@ func afterFailure(g *record.Group, members []Member, i int) Action {
 	m, d := members[i], members[i].Latest
 	cause := fmt.Sprintf("deploy %d of %s %s: %s", d.Number, m.Job, DescribeOutcome(d.State), d.Reason)
 	if other, isBlocked := blocksRollback(g, members); isBlocked {
-		return stop(other, cause)
+		return stop(members, other, cause)
 	}
 	return Action{Kind: RollBack, Member: i, Reason: cause}
 }

@@ -7,6 +7,7 @@ package group
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -92,8 +93,22 @@ func Next(g *record.Group, members []Member) Action {
 func (m Member) isContested() bool { return m.SupersededBy != "" && !m.Unchanged }
 
 // stop ends a group because a member is contested. cause is the group's failure, or "".
-func stop(m Member, cause string) Action {
-	reason := fmt.Sprintf("%s has a newer change, %s, so the group stops and rolls nothing back", m.Job, m.SupersededBy)
+func stop(members []Member, contested Member, cause string) Action {
+	var kept []string
+	undoes := "nothing"
+	for _, m := range members {
+		switch {
+		case m.Rollback != 0 || m.Removed:
+			undoes = "nothing else"
+		case m.Changed && m.SupersededBy == "" && !m.Latest.hasFailed():
+			kept = append(kept, m.Job)
+		}
+	}
+	reason := fmt.Sprintf("%s has a newer change, %s, so the group stops and rolls %s back",
+		contested.Job, contested.SupersededBy, undoes)
+	if len(kept) > 0 {
+		reason += "; still on the group's version: " + strings.Join(kept, ", ")
+	}
 	if cause != "" {
 		reason = cause + "; " + reason
 	}

@@ -97,3 +97,12 @@ func TestNext_RollingBack(t *testing.T) {
 		"done created hotfixed": {Kind: Leave},
 	})
 }
+
+func TestNext_NamesWhatAStoppedRollbackLeaves(t *testing.T) {
+	members := []Member{
+		{GroupMember: &record.GroupMember{Job: "a", Changed: true, Deploy: 2}},
+		{GroupMember: &record.GroupMember{Job: "b", Changed: true, Deploy: 2, Rollback: 3, SupersededBy: "a deploy"}},
+	}
+	require.Equal(t, "c failed; b has a newer change, a deploy, so the group stops and rolls nothing else back; "+
+		"still on the group's version: a", Next(&record.Group{State: rollingBack, Reason: "c failed"}, members).Reason)
+}

@@ -25,7 +25,7 @@ func nextBack(g *record.Group, members []Member) Action {
 		}
 		kind, reason := m.undo()
 		if other, isBlocked := blocksRollback(g, members); isBlocked && kind != Wait {
-			return stop(other, g.Reason+describeRemovals(members))
+			return stop(members, other, g.Reason+describeRemovals(members))
 		}
 		return Action{Kind: kind, Member: i, Reason: reason}
 	}
