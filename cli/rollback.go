@@ -153,11 +153,13 @@ func (s shownRollback) bind(r *api.RollbackRequest, o *client.WriteOptions) {
 func confirmRollback(
 	ctx context.Context, a *app, c *client.Client, job string, r api.RollbackRequest,
 ) (shown shownRollback, err error) {
-	if shown.job, err = c.Job(ctx, job); err != nil {
+	shown.job, err = c.Job(ctx, job)
+	if err != nil {
 		return shown, err
 	}
 	if number := cmp.Or(r.To, shown.job.RollbackTo); number != 0 {
-		if shown.to, err = c.Deploy(ctx, job, number); err != nil {
+		shown.to, err = c.Deploy(ctx, job, number)
+		if err != nil {
 			return shown, err
 		}
 	}

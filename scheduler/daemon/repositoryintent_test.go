@@ -86,12 +86,19 @@ func (f *followedFile) failOver() {
 	f.process, _ = f.leader(f.all...)
 }
 
-// expireGroups lets another team displace all finished groups.
+// expireGroups lets another team displace all finished groups. Its groups fail, since only those displace a failure.
 func (f *followedFile) expireGroups() {
-	spec := specOf(f.T, "bank/devel/x", `{"kind":"batch","command":"x","resources":{"cpus":0.1,"memory":"64MiB"}}`)
-	for range 101 {
+	groups, err := f.Groups(f.Context(), 1, "")
+	require.NoError(f, err)
+	for i := range 101 {
+		spec := specOf(f.T, fmt.Sprint("bank/devel/x", i), `{"kind":"service","command":"x",
+			"constraints":["rack = none"],"update":{"deadline":"10s"},"resources":{"cpus":0.1,"memory":"64MiB"}}`)
 		f.must(f.StartGroup(f.Context(), &api.DeployGroupRequest{Specs: []api.Spec{*spec}}, client.WriteOptions{}))
 	}
+	f.eventually("the repository's group has expired", func() bool {
+		_, err := f.Group(f.Context(), groups.Items[0].ID)
+		return err != nil
+	})
 }
 
 func TestRepositories_TheNewestIntentWins(t *testing.T) {

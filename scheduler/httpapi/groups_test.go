@@ -35,8 +35,8 @@ func testGroup_IsDeployedInOrderAllOrNone(t *testing.T) {
 	done, err := w.AwaitGroup(ctx, g.ID, time.Minute)
 	require.NoError(t, err)
 	require.Equal(t, api.DeploySucceeded, done.State, done.Reason)
-	require.Equal(t, []api.DeployGroupEntry{{Job: "web/prod/a", Deploy: 1, State: api.DeploySucceeded},
-		{Job: "web/prod/b", Deploy: 1, State: api.DeploySucceeded}}, done.Members)
+	require.Equal(t, []api.DeployGroupEntry{{Job: "web/prod/a", Deploy: 1, State: api.DeploySucceeded, Created: true},
+		{Job: "web/prod/b", Deploy: 1, State: api.DeploySucceeded, Created: true}}, done.Members)
 	require.Equal(t, "tester", done.Author)
 	require.Equal(t, map[string]string{"ticket": "https://t/1"}, done.Links)
 	d, err := w.Deploy(ctx, "web/prod/b", 1)
