@@ -46,6 +46,9 @@ func (d *submission) confirm(
 		}
 		printPoolPlans(a.Err, pools)
 		fmt.Fprint(a.Err, plansText(a.output, shown))
+		if !d.flags.independent { // that has warned already
+			warnIfUnprotected(a.output, shown)
+		}
 	}
 	if n := len(toConfirm); n > 3 {
 		toConfirm = append(toConfirm[:2], fmt.Sprintf("%d more jobs", n-2))
@@ -62,4 +65,10 @@ func revisionsOf(plans []*api.Plan) map[string]uint64 {
 		}
 	}
 	return revisions
+}
+
+func warnIfUnprotected(o *output, plans []*api.Plan) {
+	if slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.IntentRevision == nil }) {
+		o.warn("this scheduler is too old to protect changes that others make while the command runs")
+	}
 }

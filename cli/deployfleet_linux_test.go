@@ -227,3 +227,26 @@ func TestManyJobs_ShowTheSameThingOnce(t *testing.T) {
 		require.Equal(t, 1, strings.Count(w.expect(3, "also in specs[1]", "deploy", dir), "tasks.load"))
 	})
 }
+
+func TestRollback_SkipsTheVersionOfAFailedGroup(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", w.jobFile("a", fleetWorker+fixedVersion))
+		w.must("deploy", w.jobFile("a", fleetWorker))
+		w.expect(11, "rolled back", "deploy", w.jobFile("a", pairOf(fleetWorker+secondVersion, oversized(fleetWorker))))
+		w.must("rollback", "--yes", "--detach", "shop/test/a")
+		require.Equal(t, "hotfix", w.job("shop/test/a").Spec.Env["V"])
+		w.must("rollback", "--yes", "--detach", "shop/test/a")
+		require.Empty(t, w.job("shop/test/a").Spec.Env)
+	})
+}
+
+func TestIndependent_ShowsOneCauseOnce(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", w.jobFile("w00", fleetWorker+secondVersion))
+		w.must("deploy", "--independent", w.fleetDir(copies(2, fleetWorker)))
+		out := w.expect(10, "`perigee bounce`", "deploy", "--independent", w.fleetDir(copies(3, oversized(fleetWorker))))
+		require.Contains(t, out, "failed:\n  shop/test/w00  shop/test/w01\n")
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/fleet"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // fleetReport is the JSON output of `deploy --independent`.
@@ -73,18 +74,24 @@ func (d *fleetDeploy) reason(file int) string {
 	return "the command ended first"
 }
 
+// incidentals matches what differs between failures with one cause: numbers of deploys, run times, tasks and hosts.
+var incidentals = lazyregexp.New(`deploy \d+|after [\d.hms]+|task \S+ of \S+ on \S+`)
+
+// printSummary lists the files by state. Of those with one cause, only the first has its reason.
 func (d *fleetDeploy) printSummary(r fleetReport) {
 	var counts []string
 	for _, state := range fleet.States {
-		var reasons []jobText
+		var causes []jobText
+		var reasons []string
 		for i, f := range r.Files {
 			if f.State == state && f.Reason != "" {
-				reasons = append(reasons, jobText{d.files[i].name(), f.Reason})
+				causes = append(causes, jobText{d.files[i].name(), incidentals().ReplaceAllString(f.Reason, "")})
+				reasons = append(reasons, f.Reason)
 			}
 		}
-		for _, shared := range shareTexts(reasons) {
+		for _, shared := range shareTexts(causes) {
 			d.printf("\n%s:\n%s", d.state(string(state)), wrapNames(shared.jobs))
-			for line := range strings.SplitSeq(shared.text, "\n") {
+			for line := range strings.SplitSeq(reasons[shared.first], "\n") {
 				d.println("    " + plain.Line(line))
 			}
 		}
@@ -106,6 +113,10 @@ func (d *fleetDeploy) verdict(ctx context.Context) error {
 	superseded := d.filesIn(fleet.Superseded)
 	if len(superseded) < len(open) {
 		text += "\nRun the command again to continue. It tries failed files last."
+	}
+	if slices.ContainsFunc(open, func(f *fleetFile) bool { return exitCode(f.err) == codeDeployFailed }) {
+		text += "\nA job that has kept its failed spec is not deployed again. Its instances restart after their " +
+			"backoff, or at once with `perigee bounce`."
 	}
 	if len(superseded) > 0 {
 		text += fmt.Sprintf("\nThe newer change of %s stays, but running the command again can replace it: "+

@@ -46,9 +46,7 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 	for i, j := range m.Jobs {
 		s.plans[j.Spec.Job] = planner.results[i]
 	}
-	if plans := s.plansOf(m.Jobs); len(revisionsOf(plans)) < len(plans) {
-		a.warn("this scheduler is too old to protect changes that others make while the command runs")
-	}
+	warnIfUnprotected(a.output, s.plansOf(m.Jobs))
 	return s, nil
 }
 

@@ -216,13 +216,14 @@ func (s shownRollback) question(a *app, job string, r api.RollbackRequest) strin
 // followRollback waits until instances have returned, after a write that undoes a deploy or starts a
 // rollback deploy.
 func followRollback(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, f waitFlags) error {
-	if w.Kind == api.DeployOfRollback && w.Changed && w.EndedBy == "" && !o.isJSON() {
+	isNewDeploy := w.Kind == api.DeployOfRollback && w.State != api.DeployRollingBack && w.EndedBy == ""
+	if isNewDeploy && w.Changed && !o.isJSON() {
 		for _, name := range slices.Sorted(maps.Keys(w.Secrets)) {
 			o.printf("Deploy %d uses version %d of secret %s.\n", w.Number, w.Secrets[name], name)
 		}
 	}
 	switch {
-	case w.Kind == api.DeployOfRollback && w.State != api.DeployRollingBack, !w.Changed && w.State == api.DeploySucceeded:
+	case isNewDeploy, !w.Changed && w.State == api.DeploySucceeded:
 		return followStarted(ctx, o, c, w, f)
 	case w.Changed && w.State.Over() && !o.isJSON(): // no instance had to return
 		o.warn(w.Warnings...)

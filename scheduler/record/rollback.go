@@ -21,13 +21,19 @@ func (j *Job) RollbackTarget(
 		return j.Deploy, false
 	}
 	var current string
+	isUndoneGroup := map[string]bool{}
 	for d := range deploys {
+		if d.Kind == DeployKind_DEPLOY_KIND_ROLLBACK && d.Group != "" {
+			isUndoneGroup[d.Group] = true
+		}
 		if d.Number == j.Deploy {
 			current = d.Digest
 		}
 	}
 	for d := range deploys {
-		if d.Number < j.Deploy && d.State == DeployState_DEPLOY_STATE_SUCCEEDED && d.Digest != current {
+		failedWithGroup := isUndoneGroup[d.Group] && d.Kind != DeployKind_DEPLOY_KIND_ROLLBACK
+		hasSucceeded := d.State == DeployState_DEPLOY_STATE_SUCCEEDED && !failedWithGroup
+		if d.Number < j.Deploy && hasSucceeded && d.Digest != current {
 			to = max(to, d.Number)
 		}
 	}
