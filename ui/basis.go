@@ -34,6 +34,17 @@ func jobBasis(v *visit, _ []field) (uint64, error) {
 	return j.IntentRevision, nil
 }
 
+// jobsBasis is jobBasis for the selected jobs. The action itself reports those that are missing, or too many.
+func jobsBasis(v *visit, _ []field) (uint64, error) {
+	jobs, revisions := v.selectedJobs(), map[string]uint64{}
+	for _, job := range jobs[:min(len(jobs), maxBulkJobs)] {
+		if j, err := v.Job(v.ctx(), job); err == nil {
+			revisions[job] = j.IntentRevision
+		}
+	}
+	return digestOf(revisions), nil
+}
+
 // fieldsBasis is for a form that is filled with current settings, and writes all of them back.
 func fieldsBasis(_ *visit, fields []field) (uint64, error) { return digestOf(fields), nil }
 

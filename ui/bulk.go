@@ -53,19 +53,19 @@ func bulkJobActions() []*action {
 		}
 	}
 	return []*action{
-		{name: "pause", operation: "pause-job", label: "Pause", danger: true, fields: selectedJobs,
+		{name: "pause", operation: "pause-job", label: "Pause", danger: true, fields: selectedJobs, basis: jobsBasis,
 			explain: "Stops all instances of these services, and starts nothing of these jobs until they are resumed.",
 			do: forEachJob("paused", func(v *visit, job, reason string) error {
 				_, err := v.PauseJob(v.ctx(), job, reason, writeOptions())
 				return err
 			})},
-		{name: "resume", operation: "resume-job", label: "Resume", fields: selectedJobs,
+		{name: "resume", operation: "resume-job", label: "Resume", fields: selectedJobs, basis: jobsBasis,
 			explain: "Starts these jobs again.",
 			do: forEachJob("resumed", func(v *visit, job, _ string) error {
 				_, err := v.ResumeJob(v.ctx(), job, writeOptions())
 				return err
 			})},
-		{name: "bounce", operation: "bounce-job", label: "Restart all", fields: selectedJobs,
+		{name: "bounce", operation: "bounce-job", label: "Restart all", fields: selectedJobs, basis: jobsBasis,
 			explain: "Replaces every instance of these services. Each keeps running until its replacement is ready.",
 			do: forEachJob("restarting", func(v *visit, job, reason string) error {
 				_, err := v.Bounce(v.ctx(), job, api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}},
