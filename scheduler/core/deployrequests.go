@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // PutJob creates a job or deploys a new spec of it.
@@ -23,6 +24,8 @@ type PutJob struct {
 	BasedOn *uint64
 
 	keepsInstances bool // ignore the spec's number of instances
+	// scaleSeen is the job's scale when a group was submitted, or nil. A later temporary scale outlasts the spec.
+	scaleSeen *record.ScaleSnapshot
 }
 
 func (op PutJob) cost() int { return admissionCost(op.Job) + len(op.DeployPools) }

@@ -26,6 +26,8 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		Pools: op.DeployPools.Records(ds.admission.Pool)}
 	if op.keepsInstances {
 		request.Instances = new(j.reservedInstances())
+	} else if n := op.Job.Spec().Instances; n != nil && op.precedesTimedScale(j) {
+		request.Instances = new(max(*n, int(j.rec.Instances)))
 	}
 	if err := ds.admission.check(request); err != nil {
 		return Result{}, err
@@ -120,7 +122,7 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		instances = nil
 	}
 	if p.class == nil {
-		return ds.putUnchanged(j, instances, op.Resume, actor)
+		return ds.putUnchanged(j, instances, op, actor)
 	}
 	created, rollout := ds.jobByKey[j.rec.Key] == nil, &record.Rollout{}
 	if created {
@@ -149,6 +151,9 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		}
 		old, rollout.Resumed = j.target().class.spec, op.Resume && j.rec.Paused
 		rollout.ScaleBefore = j.snapshotScale()
+		if op.precedesTimedScale(j) {
+			rollout.ScaleBefore.TimedScales = op.scaleSeen.TimedScales // for keepsTimedScaleIn
+		}
 		if instances != nil {
 			rollout.InstancesAfter = new(uint32(*instances))
 		}
@@ -172,12 +177,12 @@ func (ds *deploys) busyError(j *job) *Error {
 }
 
 // putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.
-func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor string) Result {
+func (ds *deploys) putUnchanged(j *job, instances *int, op PutJob, actor string) Result {
 	result := unchanged(j)
 	if instances != nil {
-		result = ds.putInstances(j, uint32(*instances), actor)
+		result = ds.putInstances(j, uint32(*instances), op, actor)
 	}
-	resumes := resume && j.rec.Paused
+	resumes := op.Resume && j.rec.Paused
 	if resumes {
 		if !result.Changed {
 			result = ds.bumpRevision(j)

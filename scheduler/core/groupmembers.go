@@ -141,7 +141,9 @@ func observeDeploy(j *job, d *deploy) group.Deploy {
 // hasSpecOf reports whether a job runs the spec of a member, and no other group is about to change that.
 func (gs *groups) hasSpecOf(g *deployGroup, i int, j *job) bool {
 	m, current := g.rec.Members[i], j.requested().rec
-	if gs.awaitsGroup(j) || current.State != deploySucceeded {
+	restartsStable := current.IsRestart() && current.Digest == j.stableRecord().GetDigest()
+	hasSucceeded := current.State == deploySucceeded || restartsStable
+	if !hasSucceeded || gs.pendingMember(m.Job) != nil {
 		return false
 	}
 	if m.Began {

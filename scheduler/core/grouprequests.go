@@ -80,7 +80,8 @@ const maxQuotedKey = 200
 // its first attempt, a failure could no longer be rolled back.
 func (gs *groups) findRepeated(next *record.Group) *deployGroup {
 	isSame := func(old, m *record.GroupMember) bool {
-		return old.Job == m.Job && old.Digest == m.Digest && gs.checkIntent(m.Job, &old.BasedOn).SupersededBy == ""
+		isNewest := old.SupersededBy == "" && gs.checkIntent(old.Job, &old.BasedOn) == intent.Verdict{}
+		return old.Job == m.Job && old.Digest == m.Digest && isNewest
 	}
 	for _, g := range gs.deployGroups.active {
 		goesOn := g.rec.State == deployInProgress && g.rec.EndedBy == ""
@@ -139,12 +140,34 @@ func (gs *groups) submitMember(m *record.GroupMember, admitted *admit.Job, based
 	m.Created = m.Created || j == nil
 	isSettled := j != nil && (j.inProgress() == nil || j.rollout.deploy.rec.IsRestart())
 	m.Unchanged = isSettled && !m.Inherited && gs.deploys.hasSpec(admitted)
+	if j != nil {
+		noteScale(m, j)
+	}
 	next := gs.nextIntent(m.Job, intent.Group, by)
 	m.BasedOn = next.Revision
 	if gs.checkIntent(m.Job, basedOn).KeepsInstances { // the scale is newer than the group
 		next = intent.Scale(next)
 	}
 	gs.setIntent(m.Job, next)
+}
+
+// noteScale records a job's scale when its group is submitted. An inherited member keeps the scale from before the
+// replaced group, except for what a person has asked for since.
+func noteScale(m *record.GroupMember, j *job) {
+	before, now := m.ScaleBefore, j.snapshotScale()
+	switch {
+	case !m.Inherited, m.Created, now.PermanentScales != before.GetPermanentScales():
+		m.InstancesBefore = j.rec.Instances
+		m.ScaleBefore = now
+	case before != nil && j.hasTimedScaleSince(before):
+		now.DeclaredInstances = before.DeclaredInstances
+		now.TimedScale.Instances = m.InstancesBefore
+		if before.TimedScale != nil {
+			now.TimedScale.Instances = before.TimedScale.Instances
+		}
+		m.InstancesBefore = j.rec.Instances
+		m.ScaleBefore = now
+	}
 }
 
 func (gs *groups) startGroup(g *deployGroup, units int) {
@@ -173,6 +196,7 @@ func (gs *groups) cancelGroup(op CancelGroup, actor string) (Result, *Error) {
 			Kind: NotFound, Detail: fmt.Sprintf("there is no deploy group %s, or it is no longer kept", op.ID),
 		}
 	case g.rec.State == deployRollingBack:
+		gs.editGroup(g).EndedBy = cmp.Or(g.rec.EndedBy, actor) // so that no commit retries it
 		return Result{Group: op.ID}, nil
 	case g.rec.State.Terminal():
 		return Result{}, conflict("deploy group %s has already ended: %s", op.ID, record.StateName(g.rec.State))

@@ -104,6 +104,7 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	if j := gs.jobByKey[m.Job]; j != nil {
 		op.Supersede = op.Supersede || j.rollout != nil && j.rollout.deploy.rec.IsRestart()
 		op.keepsInstances = intent.Check(current, m.BasedOn).KeepsInstances && j.changesInstances(admitted)
+		op.scaleSeen = m.ScaleBefore
 		scales = j.rec.PermanentScales
 		noteRollbackTarget(m, j)
 	}

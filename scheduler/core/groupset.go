@@ -77,20 +77,28 @@ func (s *state) isInActiveGroup(j *job) bool {
 	})
 }
 
-// awaitsGroup reports whether a group has yet to change a job.
-func (s *state) awaitsGroup(j *job) bool {
-	return slices.ContainsFunc(s.deployGroups.activeWith(j.rec.Key), func(g *deployGroup) bool {
-		m := g.rec.Member(j.rec.Key)
-		return g.rec.State == deployInProgress && !m.Began && !m.Unchanged && m.SupersededBy == ""
+// pendingMember returns the member with which a group has yet to change a job, or nil.
+func (s *state) pendingMember(job string) *record.GroupMember {
+	for _, g := range s.groupsChanging(job) {
+		if m := g.rec.Member(job); g.rec.State == deployInProgress && !m.Began {
+			return m
+		}
+	}
+	return nil
+}
+
+// groupsChanging returns the groups that a submission for a job would supersede.
+func (s *state) groupsChanging(job string) []*deployGroup {
+	return slices.DeleteFunc(s.deployGroups.activeWith(job), func(g *deployGroup) bool {
+		m := g.rec.Member(job)
+		return m.Unchanged || m.SupersededBy != ""
 	})
 }
 
 // groupWarnings names the groups that a submission for a job supersedes.
 func (s *state) groupWarnings(job string) (warnings []string) {
-	for _, g := range s.deployGroups.activeWith(job) {
-		if m := g.rec.Member(job); !m.Unchanged && m.SupersededBy == "" {
-			warnings = append(warnings, supersedesWarning(g))
-		}
+	for _, g := range s.groupsChanging(job) {
+		warnings = append(warnings, supersedesWarning(g))
 	}
 	return warnings
 }

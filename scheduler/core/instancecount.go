@@ -18,8 +18,15 @@ func (j *job) keepsTimedScale(instances uint32) bool {
 // keepsTimedScaleIn reports whether a temporary scale outlasts the number that a rollout is about to apply. One that
 // was requested during update.before is newer than the spec.
 func (j *job) keepsTimedScaleIn(rec *record.Rollout) bool {
-	isNewer := j.hasTimed(timedScale) && j.rec.TimedScales != rec.ScaleBefore.GetTimedScales()
-	return isNewer || j.keepsTimedScale(*rec.InstancesAfter)
+	return j.hasTimedScaleSince(rec.ScaleBefore) || j.keepsTimedScale(*rec.InstancesAfter)
+}
+
+func (j *job) hasTimedScaleSince(before *record.ScaleSnapshot) bool {
+	return j.hasTimed(timedScale) && j.rec.TimedScales != before.GetTimedScales()
+}
+
+func (op PutJob) precedesTimedScale(j *job) bool {
+	return op.scaleSeen != nil && j.hasTimedScaleSince(op.scaleSeen)
 }
 
 // timedScaleWarnings says what a spec that is about to be applied means for a temporary scale.
@@ -56,13 +63,13 @@ func (ds *deploys) applyInstances(j *job, rec *record.Rollout, actor string) {
 }
 
 // putInstances applies the number of instances of a spec that needs no deploy.
-func (ds *deploys) putInstances(j *job, n uint32, actor string) Result {
+func (ds *deploys) putInstances(j *job, n uint32, op PutJob, actor string) Result {
 	if r := j.beforeRollout(); r != nil {
 		return ds.putInstancesAfter(r, n)
 	}
 	result := unchanged(j)
 	switch {
-	case !j.keepsTimedScale(n):
+	case !j.keepsTimedScale(n) && !op.precedesTimedScale(j):
 		result = ds.jobs.setScale(j, ScaleJob{Instances: int(n)}, actor)
 	case j.rec.TimedScale().Instances != n:
 		ds.editJob(j).TimedScale().Instances = n

@@ -57,12 +57,12 @@ func supersededError(key string, v intent.Verdict) *Error {
 		Detail: fmt.Sprintf("%s has a newer change, %s, so nothing was changed", key, v.SupersededBy)}
 }
 
-// rejectSuperseded returns an error if a delayed spec would undo a later submission.
+// rejectSuperseded returns an error if a delayed spec would undo a later submission, or stop a later group.
 func (ds *deploys) rejectSuperseded(admitted *admit.Job, v intent.Verdict) *Error {
 	if v.SupersededBy == "" {
 		return nil
 	}
-	if j := ds.jobByKey[admitted.Key()]; ds.hasSpec(admitted) && !ds.awaitsGroup(j) {
+	if ds.hasSpec(admitted) && len(ds.groupsChanging(admitted.Key())) == 0 {
 		return nil
 	}
 	return supersededError(admitted.Key(), v)
@@ -111,13 +111,22 @@ func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
 	if op.keepsInstances {
 		result.Warnings = append(result.Warnings, key+" "+j.describeKeptInstances())
 	}
-	r := j.activeRollout()
-	repeatsDeploy := r != nil && r.deploy == j.requested() && !r.deploy.rec.IsRestart() && !op.Supersede
-	if result.Changed || !repeatsDeploy {
+	isRepetition := verdict.SupersededBy != "" || !op.Supersede && ds.isDeployingNewest(j)
+	if result.Changed || !isRepetition {
 		result.Warnings = append(result.Warnings, ds.groupWarnings(key)...)
 		ds.setIntent(key, next)
 	}
 	return result, nil
+}
+
+// isDeployingNewest reports whether a job is moving to a new spec that no group is about to replace.
+func (s *state) isDeployingNewest(j *job) bool {
+	r := j.activeRollout()
+	if r == nil || r.deploy != j.requested() || r.deploy.rec.IsRestart() {
+		return false
+	}
+	pending := s.pendingMember(j.rec.Key)
+	return pending == nil || pending.Digest == r.deploy.rec.Digest
 }
 
 func (j *job) describeKeptInstances() string {

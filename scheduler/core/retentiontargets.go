@@ -23,5 +23,8 @@ func (s *state) protectedDeploys(j *job) map[uint32]bool {
 	if d := s.rotationOf(j).BeforeRotation(); d != nil {
 		protected[d.Number] = true
 	}
+	for _, g := range s.groupsChanging(j.rec.Key) {
+		protected[g.rec.Member(j.rec.Key).Back] = true
+	}
 	return protected
 }

@@ -85,7 +85,7 @@ func (js *jobs) checkScalingDeploy(j *job) bool {
 		return true
 	}
 	d := j.deploy(number) // nil once later ones have succeeded
-	if d == nil || d.rec.State == deploySucceeded || j.awaitsResume(number) {
+	if d == nil || d.rec.State == deploySucceeded || j.awaitsResume(number) || j.isUndoneRestart(d.rec) {
 		js.editJob(j).Scaling.Deploy = 0
 		return true
 	}
@@ -95,6 +95,12 @@ func (js *jobs) checkScalingDeploy(j *job) bool {
 		js.endScaling(j, deployFailed, describeDeployEnd(d.rec))
 	}
 	return false
+}
+
+// isUndoneRestart reports whether a bounce or a secret's deploy has been undone, and has left the job with its spec.
+func (j *job) isUndoneRestart(d *record.Deploy) bool {
+	isUndone := d.State == deployCancelled || d.State == deployRolledBack
+	return isUndone && d.IsRestart() && d.Digest == j.requested().rec.Digest
 }
 
 func describeDeployEnd(d *record.Deploy) string {
