@@ -46,3 +46,46 @@ func TestDelayedDeploy_IgnoresOverridesAndLetsThemExpire(t *testing.T) {
 	c.run(120)
 	require.Equal(t, []uint32{3}, c.servedDeploys(frontend))
 }
+
+func TestDelayedDeploy_OfTheOldSpecYieldsToAGroup(t *testing.T) {
+	c := newStorageCluster(t, 1)
+	op := c.service(lastMember, 1)
+	c.must(op)
+	op.BasedOn = new(c.jobRecord(lastMember).IntentRevision())
+	c.must(groupOf(c.slowService(firstMember, 1), c.service(lastMember, 2)))
+	require.Contains(t, c.try(op), "has a newer change")
+}
+
+func TestGroup_RepeatsNoCancelledDeploy(t *testing.T) {
+	c := newStorageCluster(t, 1)
+	c.must(c.service(lastMember, 1))
+	c.must(c.slowService(lastMember, 2))
+	c.must(groupOf(c.slowService(firstMember, 1), c.slowService(lastMember, 2)))
+	c.must(SteerDeploy{Job: lastMember, Action: SteerCancel})
+	c.pass(5 * minute)
+	require.Equal(t, deployCancelled, c.latestOf(lastMember).State)
+	require.Equal(t, deploySuperseded, c.lastGroup().State)
+}
+
+func TestGroup_StillOwnsADeployThatIsRepeatedAndReversed(t *testing.T) {
+	c := newStorageCluster(t, 1)
+	c.must(c.service(lastMember, 1))
+	last := c.slowService(lastMember, 2)
+	last.Supersede = false
+	c.must(groupOf(c.service(firstMember, 1), last))
+	c.must(last)
+	c.must(RollBack{Job: lastMember})
+	require.Equal(t, deployRolledBack, c.lastGroup().State)
+	require.Empty(t, c.lastGroup().Member(lastMember).SupersededBy)
+}
+
+func TestCancel_OutlastsBounces(t *testing.T) {
+	c := newStorageCluster(t, 1)
+	c.must(c.slowService(frontend, 1))
+	c.must(SteerDeploy{Job: frontend, Action: SteerCancel})
+	for range specsKept + 3 {
+		c.must(Bounce{Job: frontend})
+		c.run(180)
+	}
+	require.NotNil(t, c.core.jobByKey[frontend].deploy(1), "a repository reads who has ended it")
+}

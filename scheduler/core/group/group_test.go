@@ -36,6 +36,7 @@ var traits = map[string]func(*Member){
 	"stopped":   func(m *Member) { m.Latest.StaysFailed = true },
 	"rollback":  func(m *Member) { m.Rollback = 3 },
 	"stuck":     func(m *Member) { m.RollbackFailed = true },
+	"first":     func(m *Member) { m.Back = 0 },
 }
 
 func requireActions(t *testing.T, g *record.Group, examples map[string]Action) {
@@ -82,6 +83,8 @@ func TestNext_RollingBack(t *testing.T) {
 		"scaled":                {Kind: RestoreScale},
 		"running inherited":     {Kind: Cancel},
 		"returning":             {},
+		"returning, hotfixed":   {},
+		"done first":            {Kind: Leave},
 		"failed back":           {Kind: Leave},
 		"failed stopped":        {Kind: Leave},
 		"failed inherited":      {Kind: Redeploy},
