@@ -29,6 +29,7 @@ const (
 	DeployInPlace    DeployKind = "in_place" // a new spec that changes nothing for running tasks
 	DeployOfRollback DeployKind = "rollback" // the spec of an earlier deploy
 	DeployOfBounce   DeployKind = "bounce"   // the same spec; every task is replaced
+	DeployOfSecret   DeployKind = "secret"   // the same spec, with new versions of its secrets
 )
 
 // Deploy is one attempt to move a job to a new spec.

@@ -70,7 +70,7 @@ type Job struct {
 	// Since when the scheduler has had no connection to a Mesos master, so that the states of tasks may be outdated;
 	// absent while it has one.
 	MesosAwaySince *time.Time `json:"mesos_away_since,omitempty"`
-	// Revision for `based_on`. Unlike `revision`, it ignores restarts, pauses and temporary changes.
+	// Revision for `based_on`. Unlike `revision`, it ignores restarts and pauses.
 	IntentRevision uint64 `json:"intent_revision,omitempty"`
 	// Why a new version of a secret is not deployed until somebody acts, for people.
 	SecretWait string `json:"secret_wait,omitempty"`

@@ -134,7 +134,8 @@ func TestIndependent_KeepsNewerChanges(t *testing.T) {
 		w := begin(t)
 		w.expect(0, "12 deployed", "deploy", "--independent", w.fleetDir(copies(12, fleetWorker)))
 		dir := w.fleetDir(copies(11, fleetWorker+secondVersion), copies(1, fleetWorker))
-		end := w.launch(t.Context(), "deploy", "--independent", "--replace", dir)
+		build := []string{"deploy", "--independent", "--replace", "--idempotency-key", "build-1", dir}
+		end := w.launch(t.Context(), build...)
 		w.awaitSecondDeploy("shop/test/w00")
 		w.must("remove", "--yes", "shop/test/w09")
 		for _, name := range []string{"w10", "w11"} {
@@ -144,6 +145,8 @@ func TestIndependent_KeepsNewerChanges(t *testing.T) {
 			"running the command again can replace it")
 		require.Equal(t, "hotfix", w.job("shop/test/w10").Spec.Env["V"])
 		require.Equal(t, "hotfix", w.job("shop/test/w11").Spec.Env["V"])
+		w.expect(13, "2 superseded.", build...)
+		require.Equal(t, "hotfix", w.job("shop/test/w10").Spec.Env["V"])
 	})
 }
 
@@ -248,5 +251,19 @@ func TestIndependent_ShowsOneCauseOnce(t *testing.T) {
 		w.must("deploy", "--independent", w.fleetDir(copies(2, fleetWorker)))
 		out := w.expect(10, "`perigee bounce`", "deploy", "--independent", w.fleetDir(copies(3, oversized(fleetWorker))))
 		require.Contains(t, out, "failed:\n  shop/test/w00  shop/test/w01\n")
+	})
+}
+
+func TestIndependent_RepeatsNoCancelledDeploy(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", "--independent", w.fleetDir(copies(9, fleetWorker)))
+		dir := w.fleetDir(copies(9, fleetWorker+secondVersion))
+		w.must("deploy", "--independent", "--detach", dir)
+		end := w.launch(t.Context(), "deploy", "--independent", dir)
+		bubble.Advance(500 * time.Millisecond)
+		w.must("cancel", "shop/test/w08")
+		end(13, "8 deployed, 1 superseded.")
+		require.Empty(t, w.job("shop/test/w08").Spec.Env)
 	})
 }

@@ -62,7 +62,7 @@ func isPassingObstacle(d *api.Deploy) bool {
 	if d == nil || isAtRest(d) {
 		return false
 	}
-	return d.Kind == api.DeployOfBounce || d.State == api.DeployRollingBack
+	return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret || d.State == api.DeployRollingBack
 }
 
 // isAtRest reports whether a deploy has ended, has failed, or belongs to a paused job.

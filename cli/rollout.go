@@ -102,7 +102,7 @@ func kindSuffix(d *api.Deploy) string {
 		return " (a bounce)"
 	case api.DeployInPlace:
 		return " (in place)"
-	case api.DeployOfSpec:
+	case api.DeployOfSpec, api.DeployOfSecret:
 	}
 	return ""
 }

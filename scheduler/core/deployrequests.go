@@ -24,7 +24,7 @@ type PutJob struct {
 	BasedOn *uint64
 
 	keepsInstances bool // ignore the spec's number of instances
-	// scaleSeen is the job's scale when a group was submitted, or nil. A later temporary scale outlasts the spec.
+	// scaleSeen is the job's scale when a delayed write was asked for, or nil. A later temporary scale outlasts it.
 	scaleSeen *record.ScaleSnapshot
 }
 

@@ -38,7 +38,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	}
 	replaced := j.beforeRollout()
 	interrupts := replaced != nil && ds.interruptionNote(replaced) != ""
-	scaleWarnings := ds.timedScaleWarnings(op.Job)
+	scaleWarnings := ds.timedScaleWarnings(op.Job, op.BasedOn)
 	downgradeWarnings := j.downgradeWarnings(op.Job.Root())
 	result := ds.putUnit(units[0], units[1:], op, actor)
 	if result.Began {

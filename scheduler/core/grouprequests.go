@@ -33,7 +33,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	result.Warnings = gs.replaceGroups(rec)
 	for i, job := range op.Jobs {
 		result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
-		result.Warnings = append(result.Warnings, gs.timedScaleWarnings(job)...)
+		result.Warnings = append(result.Warnings, gs.timedScaleWarnings(job, op.basedOn(job))...)
 		if j := gs.jobByKey[job.Key()]; j != nil {
 			result.Warnings = append(result.Warnings, steps.HealthSkipWarnings(j.rec, job.Root().Full)...)
 			result.Warnings = append(result.Warnings, j.downgradeWarnings(job.Root())...)
@@ -60,10 +60,10 @@ func (gs *groups) checkGroup(op PutGroup) *Error {
 		}
 	}
 	for _, job := range op.Jobs {
-		if err := gs.deploys.rejectSuperseded(job, gs.checkIntent(job.Key(), op.basedOn(job))); err != nil {
+		if err := gs.deploys.rejectSuperseded(job, gs.checkSpecIntent(job, op.basedOn(job))); err != nil {
 			return err
 		}
-		if err := cmp.Or(gs.rejectRevival(op, job), gs.rejectInterruption(gs.actor, job.Key())); err != nil {
+		if err := gs.rejectInterruption(gs.actor, job.Key()); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,8 @@ const maxQuotedKey = 200
 // its first attempt, a failure could no longer be rolled back.
 func (gs *groups) findRepeated(next *record.Group) *deployGroup {
 	isSame := func(old, m *record.GroupMember) bool {
-		isNewest := old.SupersededBy == "" && gs.checkIntent(old.Job, &old.BasedOn) == intent.Verdict{}
+		verdict := gs.checkIntent(old.Job, &old.BasedOn)
+		isNewest := old.SupersededBy == "" && verdict.SupersededBy == "" && !verdict.KeepsInstances
 		return old.Job == m.Job && old.Digest == m.Digest && isNewest
 	}
 	for _, g := range gs.deployGroups.active {
@@ -145,7 +146,11 @@ func (gs *groups) submitMember(m *record.GroupMember, admitted *admit.Job, based
 	}
 	next := gs.nextIntent(m.Job, intent.Group, by)
 	m.BasedOn = next.Revision
-	if gs.checkIntent(m.Job, basedOn).KeepsInstances { // the scale is newer than the group
+	verdict := gs.checkIntent(m.Job, basedOn)
+	if verdict.KeepsTemporaryScale && m.ScaleBefore.GetTimedScales() > 0 {
+		m.ScaleBefore.TimedScales-- // the group has not seen the last one
+	}
+	if verdict.KeepsInstances { // the scale is newer than the group
 		next = intent.Scale(next)
 	}
 	gs.setIntent(m.Job, next)
@@ -196,7 +201,7 @@ func (gs *groups) cancelGroup(op CancelGroup, actor string) (Result, *Error) {
 			Kind: NotFound, Detail: fmt.Sprintf("there is no deploy group %s, or it is no longer kept", op.ID),
 		}
 	case g.rec.State == deployRollingBack:
-		gs.editGroup(g).EndedBy = cmp.Or(g.rec.EndedBy, actor) // so that no commit retries it
+		gs.recordGroupEndedBy(g, cmp.Or(g.rec.EndedBy, actor)) // so that no commit retries it
 		return Result{Group: op.ID}, nil
 	case g.rec.State.Terminal():
 		return Result{}, conflict("deploy group %s has already ended: %s", op.ID, record.StateName(g.rec.State))
@@ -206,7 +211,7 @@ func (gs *groups) cancelGroup(op CancelGroup, actor string) (Result, *Error) {
 		reason += ": " + op.Reason
 	}
 	gs.noteSuperseded(g)
-	gs.editGroup(g).EndedBy = actor
+	gs.recordGroupEndedBy(g, actor)
 	gs.editGroup(g).State = deployRollingBack
 	for _, m := range g.rec.Members {
 		if d := gs.latestDeploy(g, m); d != nil && d.isMovingForward() && m.SupersededBy == "" {

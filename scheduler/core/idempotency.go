@@ -16,7 +16,7 @@ const (
 )
 
 // storeReply stores the result of a request under its idempotency key.
-func (rq *requests) storeReply(r *Request, result Result) {
+func (rq *requests) storeReply(key, digest string, result Result) {
 	body, err := json.Marshal(result)
 	if err != nil {
 		panic(err) // a struct of strings and numbers
@@ -24,7 +24,7 @@ func (rq *requests) storeReply(r *Request, result Result) {
 	if len(rq.idempotency.order) > maxReplies+1000 {
 		rq.evictReplies() // a thousand at a time
 	}
-	key, reply := r.key(), &record.IdempotentReply{Digest: r.Digest, At: rq.now, Body: body}
+	reply := &record.IdempotentReply{Digest: digest, At: rq.now, Body: body}
 	rq.indexReply(key, reply)
 	for n := range chunkCount(reply) {
 		chunk := &record.IdempotentReply{Digest: reply.Digest, At: reply.At,
@@ -135,6 +135,11 @@ func (rq *requests) handleRequest(r *Request) {
 		defer rq.runs.dropStaged(op.Staged) // if it fails, or is a retry
 	}
 	if stored := rq.idempotency.replies[r.key()]; r.IdempotencyKey != "" && stored != nil {
+		if stored.Digest == supersededPrefix+r.Digest {
+			reply.Err = &Error{Kind: Superseded, Detail: "this repeats an earlier request with the same " +
+				"idempotency key, which a newer change has superseded: to deploy regardless, choose a new key"}
+			return
+		}
 		if stored.Digest != r.Digest {
 			reply.Err = &Error{
 				Kind: Mismatch,
@@ -154,10 +159,17 @@ func (rq *requests) handleRequest(r *Request) {
 	reply.Result, reply.Err = rq.execute(r, s)
 	rq.actor, rq.caller = "", nil
 	reply.Result.Warnings = JoinWarnings(reply.Result.Warnings)
-	if reply.Err == nil && r.IdempotencyKey != "" && !s.preview {
-		rq.storeReply(r, reply.Result)
+	switch {
+	case r.IdempotencyKey == "" || s.preview:
+	case reply.Err == nil:
+		rq.storeReply(r.key(), r.Digest, reply.Result)
+	case reply.Err.Kind == Superseded: // a retry would read the newer revision, and then undo that change
+		rq.storeReply(r.key(), supersededPrefix+r.Digest, Result{})
 	}
 }
+
+// supersededPrefix marks the digest of a request that was superseded. Releases without it reject the key as reused.
+const supersededPrefix = "superseded "
 
 // key returns the key under which the reply is stored.
 func (r *Request) key() string { return record.ScopedKey(r.KeyOwner, r.IdempotencyKey) }

@@ -30,10 +30,13 @@ func (op PutJob) precedesTimedScale(j *job) bool {
 }
 
 // timedScaleWarnings says what a spec that is about to be applied means for a temporary scale.
-func (s *state) timedScaleWarnings(admitted *admit.Job) []string {
+func (s *state) timedScaleWarnings(admitted *admit.Job, basedOn *uint64) []string {
 	j := s.jobByKey[admitted.Key()]
 	if j == nil {
 		return nil
+	}
+	if j.hasTimed(timedScale) && s.checkIntent(j.rec.Key, basedOn).KeepsTemporaryScale {
+		return []string{j.rec.Key + " was scaled temporarily in the meantime, and keeps that number until it expires"}
 	}
 	return steps.TimedScaleWarnings(j.rec, j.target().class.spec, admitted.Root().Spec)
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
@@ -52,6 +53,14 @@ func (s *state) checkIntent(key string, basedOn *uint64) intent.Verdict {
 	return intent.Check(s.intentOf(key), *basedOn)
 }
 
+// checkSpecIntent is checkIntent for the deploy of a spec.
+func (s *state) checkSpecIntent(admitted *admit.Job, basedOn *uint64) intent.Verdict {
+	if basedOn == nil {
+		return intent.Verdict{}
+	}
+	return intent.CheckSpec(s.intentOf(admitted.Key()), *basedOn, api.Digest(admitted.Root().Canonical))
+}
+
 func supersededError(key string, v intent.Verdict) *Error {
 	return &Error{Kind: Superseded,
 		Detail: fmt.Sprintf("%s has a newer change, %s, so nothing was changed", key, v.SupersededBy)}
@@ -94,7 +103,7 @@ func (j *job) permanentInstances() int {
 // submitJob executes a user's PutJob.
 func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
 	key := op.Job.Key()
-	verdict := ds.checkIntent(key, op.BasedOn)
+	verdict := ds.checkSpecIntent(op.Job, op.BasedOn)
 	if err := ds.rejectSuperseded(op.Job, verdict); err != nil {
 		return Result{}, err
 	}
@@ -102,6 +111,10 @@ func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
 		return Result{}, err
 	}
 	op.keepsInstances = verdict.KeepsInstances && ds.jobByKey[key] != nil && ds.jobByKey[key].changesInstances(op.Job)
+	if verdict.KeepsTemporaryScale {
+		op.scaleSeen = ds.jobByKey[key].snapshotScale()
+		op.scaleSeen.TimedScales-- // the write has not seen the last one
+	}
 	next := ds.nextIntent(key, intent.Deploy, by)
 	result, err := ds.putJob(op, admit.Deploy, ds.actor)
 	if err != nil {
@@ -155,15 +168,16 @@ func (ds *deploys) submitRollback(j *job, op RollBack, by string) (Result, *Erro
 	return result, nil
 }
 
-// recordEndedBy records that a person is cancelling or reversing a deploy, so that no group deploys its spec again.
+// recordEndedBy records that a person is cancelling or reversing a deploy, so that no delayed write repeats it.
 func (s *state) recordEndedBy(d *deploy, actor string) {
 	s.editDeploy(d).EndedBy = actor
 	if d.rec.IsRestart() {
 		return
 	}
 	if g := s.groupDeploying(d); g != nil && !d.rec.State.Terminal() {
-		s.editGroup(g).EndedBy = actor
+		s.recordGroupEndedBy(g, actor)
 	}
+	s.recordCancel(d.rec.Job, d.rec.Digest, actor)
 	for _, g := range s.deployGroups.activeWith(d.rec.Job) {
 		m := g.rec.Member(d.rec.Job)
 		wouldRepeat := g.rec.State == deployInProgress && !m.Began && m.Digest == d.rec.Digest
@@ -171,5 +185,21 @@ func (s *state) recordEndedBy(d *deploy, actor string) {
 			s.editGroup(g).Member(d.rec.Job).SupersededBy = "a cancel by " + actor
 			s.touchGroupsOf(d.rec.Job)
 		}
+	}
+}
+
+// recordGroupEndedBy is recordEndedBy for all changes of a group.
+func (s *state) recordGroupEndedBy(g *deployGroup, actor string) {
+	s.editGroup(g).EndedBy = actor
+	for _, m := range g.rec.Members {
+		if !m.Unchanged && m.SupersededBy == "" {
+			s.recordCancel(m.Job, m.Digest, actor)
+		}
+	}
+}
+
+func (s *state) recordCancel(key, digest, actor string) {
+	if j := s.jobByKey[key]; j != nil {
+		s.editJob(j).Intent = intent.Cancel(s.intentOf(key), digest, actor)
 	}
 }

@@ -89,3 +89,39 @@ func TestCancel_OutlastsBounces(t *testing.T) {
 	}
 	require.NotNil(t, c.core.jobByKey[frontend].deploy(1), "a repository reads who has ended it")
 }
+
+func TestDelayedWrite_YieldsToACancelOfItsSpec(t *testing.T) {
+	for _, exists := range []bool{false, true} {
+		c := newStorageCluster(t, 1)
+		if exists {
+			c.must(c.service(lastMember, 1))
+		}
+		op := c.service(lastMember, 2)
+		c.must(groupOf(c.slowService(firstMember, 1), op))
+		op.BasedOn = new(c.core.intentOf(lastMember).Revision)
+		c.must(CancelGroup{ID: c.lastGroup().Id})
+		c.failOver()
+		require.Contains(t, c.try(op), "a cancel by ann")
+		op.BasedOn = new(c.core.intentOf(lastMember).Revision)
+		c.must(op)
+	}
+}
+
+func TestDelayedWrite_KeepsALaterTemporaryScale(t *testing.T) {
+	for _, asGroup := range []bool{false, true} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(frontend, 1, `"instances":1`))
+		put := c.service(frontend, 0.5, `"instances":2`)
+		put.BasedOn = new(c.jobRecord(frontend).IntentRevision())
+		c.must(ScaleJob{Job: frontend, Instances: 4, Until: c.now + 10*minute})
+		if g := groupOf(put); asGroup {
+			g.BasedOn = map[string]uint64{frontend: *put.BasedOn}
+			c.must(g)
+		} else {
+			c.must(put)
+		}
+		require.EqualValues(t, 4, c.jobRecord(frontend).Instances)
+		c.pass(11 * minute)
+		require.EqualValues(t, 2, c.jobRecord(frontend).Instances)
+	}
+}

@@ -136,6 +136,7 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 	}
 	if isTemporary := op.Until != 0 || j.autoscale() != nil; isTemporary {
 		js.editJob(j).TimedScales++
+		js.editJob(j).Intent = intent.ScaleTemporarily(js.intentOf(j.rec.Key))
 	} else {
 		js.editJob(j).PermanentScales++
 		js.setIntent(j.rec.Key, intent.Scale(js.intentOf(j.rec.Key)))

@@ -6,9 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
-	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -109,24 +107,6 @@ func (s *state) putRepository(next *record.Repository) *repositoryState {
 	change(&s.ledger, &r.entry, func(rec *record.Repository) *record.Repository { return rec },
 		func(rec *record.Repository) string { return record.RepositoryKey(rec.Name) })
 	return r
-}
-
-// rejectRevival returns an error if a repository's group is to take over a member from a group that a person has ended
-// since the repository looked.
-func (s *state) rejectRevival(op PutGroup, job *admit.Job) *Error {
-	if !op.Supersede || s.repositories[s.actor] == nil {
-		return nil
-	}
-	for g := range s.deployGroups.records {
-		if g.EndedBy == "" {
-			continue
-		}
-		m := g.Member(job.Key())
-		if m != nil && m.BasedOn == op.BasedOn[m.Job] && m.Digest == api.Digest(job.Root().Canonical) {
-			return supersededError(m.Job, intent.Verdict{SupersededBy: "a cancel by " + g.EndedBy})
-		}
-	}
-	return nil
 }
 
 // rejectInterruption returns a temporary error if a repository's deploy of a job would stop a running update.before.

@@ -1492,15 +1492,21 @@ func (x *Job) GetSecretWait() string {
 
 // Intent is the newest deploy, deploy group, rollback or removal that somebody has submitted for a job.
 type Intent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`   // grows with each of those, and with a permanent scale
-	Submitted     uint64                 `protobuf:"varint,2,opt,name=submitted,proto3" json:"submitted,omitempty"` // the revision of that submission
-	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
-	At            int64                  `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
-	Actor         string                 `protobuf:"bytes,160,opt,name=actor,proto3" json:"actor,omitempty"` // who sent the request; by may be an author that it names
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Revision  uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`   // grows with each of those, and with a scale or a cancel
+	Submitted uint64                 `protobuf:"varint,2,opt,name=submitted,proto3" json:"submitted,omitempty"` // the revision of that submission
+	Kind      string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	By        string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	At        int64                  `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
+	Actor     string                 `protobuf:"bytes,160,opt,name=actor,proto3" json:"actor,omitempty"` // who sent the request; by may be an author that it names
+	// The revisions of the last permanent scale, temporary scale and cancel since that submission; 0 for none.
+	Scaled            uint64 `protobuf:"varint,6,opt,name=scaled,proto3" json:"scaled,omitempty"`
+	ScaledTemporarily uint64 `protobuf:"varint,7,opt,name=scaled_temporarily,proto3" json:"scaled_temporarily,omitempty"`
+	Cancelled         uint64 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	CancelledBy       string `protobuf:"bytes,9,opt,name=cancelled_by,proto3" json:"cancelled_by,omitempty"`
+	CancelledDigest   string `protobuf:"bytes,10,opt,name=cancelled_digest,proto3" json:"cancelled_digest,omitempty"` // of the spec
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Intent) Reset() {
@@ -1571,6 +1577,41 @@ func (x *Intent) GetAt() int64 {
 func (x *Intent) GetActor() string {
 	if x != nil {
 		return x.Actor
+	}
+	return ""
+}
+
+func (x *Intent) GetScaled() uint64 {
+	if x != nil {
+		return x.Scaled
+	}
+	return 0
+}
+
+func (x *Intent) GetScaledTemporarily() uint64 {
+	if x != nil {
+		return x.ScaledTemporarily
+	}
+	return 0
+}
+
+func (x *Intent) GetCancelled() uint64 {
+	if x != nil {
+		return x.Cancelled
+	}
+	return 0
+}
+
+func (x *Intent) GetCancelledBy() string {
+	if x != nil {
+		return x.CancelledBy
+	}
+	return ""
+}
+
+func (x *Intent) GetCancelledDigest() string {
+	if x != nil {
+		return x.CancelledDigest
 	}
 	return ""
 }
@@ -6127,14 +6168,20 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x14RejectedSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
 	"\x05value\x18\x02 \x01(\v2!.perigee.record.v1.RejectedSecretR\x05value:\x028\x01B\x15\n" +
-	"\x13_declared_instances\"\x8d\x01\n" +
+	"\x13_declared_instances\"\xc3\x02\n" +
 	"\x06Intent\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tsubmitted\x18\x02 \x01(\x04R\tsubmitted\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x0e\n" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x12\x15\n" +
-	"\x05actor\x18\xa0\x01 \x01(\tR\x05actor\"D\n" +
+	"\x05actor\x18\xa0\x01 \x01(\tR\x05actor\x12\x16\n" +
+	"\x06scaled\x18\x06 \x01(\x04R\x06scaled\x12.\n" +
+	"\x12scaled_temporarily\x18\a \x01(\x04R\x12scaled_temporarily\x12\x1c\n" +
+	"\tcancelled\x18\b \x01(\x04R\tcancelled\x12\"\n" +
+	"\fcancelled_by\x18\t \x01(\tR\fcancelled_by\x12*\n" +
+	"\x10cancelled_digest\x18\n" +
+	" \x01(\tR\x10cancelled_digest\"D\n" +
 	"\n" +
 	"RemovedJob\x12\x1a\n" +
 	"\bkey_hash\x18\x01 \x01(\x06R\bkey_hash\x12\x1a\n" +

@@ -8,6 +8,8 @@ package intent
 import (
 	"iter"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -27,16 +29,20 @@ func Of(key string, job *record.Job, groups iter.Seq[*record.Group]) *record.Int
 	if job != nil {
 		return &record.Intent{Revision: job.IntentRevision(), Submitted: job.IntentRevision(), Kind: Deploy}
 	}
-	newest := &record.Intent{}
+	newest, newestGroup := &record.Intent{}, uint64(0)
 	for g := range groups {
 		m := g.Member(key)
 		isMissingByDesign := m.GetCreated() && m.SupersededBy == "" && (m.Deploy == 0 || m.Removed)
-		if !isMissingByDesign || m.BasedOn < newest.Revision {
+		if !isMissingByDesign || m.BasedOn < newestGroup {
 			continue
 		}
+		newestGroup = m.BasedOn
 		newest = &record.Intent{Revision: m.BasedOn, Kind: Group, By: g.Author, Actor: g.Actor, At: g.CreatedAt}
 		if !g.State.Terminal() {
 			newest.Submitted = m.BasedOn
+		}
+		if g.EndedBy != "" {
+			newest = Cancel(newest, m.Digest, g.EndedBy)
 		}
 	}
 	return newest
@@ -49,10 +55,37 @@ func Submit(old *record.Intent, kind, by string, now int64) *record.Intent {
 	return &record.Intent{Revision: revision, Submitted: revision, Kind: kind, By: by, At: now}
 }
 
+// amend returns the next revision of an intent, which still has the same submission.
+func amend(old *record.Intent) *record.Intent {
+	next := proto.CloneOf(old)
+	next.Revision++
+	return next
+}
+
 // Scale returns the intent after a permanent scale.
 func Scale(old *record.Intent) *record.Intent {
-	return &record.Intent{Revision: old.Revision + 1, Submitted: old.Submitted, Kind: old.Kind, By: old.By,
-		Actor: old.Actor, At: old.At}
+	next := amend(old)
+	next.Scaled = next.Revision
+	return next
+}
+
+// ScaleTemporarily returns the intent after a scale that expires.
+func ScaleTemporarily(old *record.Intent) *record.Intent {
+	next := amend(old)
+	next.ScaledTemporarily = next.Revision
+	return next
+}
+
+// Cancel returns the intent after a person has cancelled the deploy of a spec.
+func Cancel(old *record.Intent, digest, by string) *record.Intent {
+	if old.CancelledDigest == digest {
+		return old
+	}
+	next := amend(old)
+	next.Cancelled = next.Revision
+	next.CancelledDigest = digest
+	next.CancelledBy = by
+	return next
 }
 
 // Verdict is what becomes of a delayed write. The zero Verdict lets it happen.
@@ -61,6 +94,8 @@ type Verdict struct {
 	SupersededBy string
 	// KeepsInstances means that the spec is deployed without its number of instances, since a scale came later.
 	KeepsInstances bool
+	// KeepsTemporaryScale means that the spec's number of instances waits for the end of a scale that came later.
+	KeepsTemporaryScale bool
 }
 
 // Check judges a write that was based on a revision.
@@ -75,5 +110,14 @@ func Check(current *record.Intent, basedOn uint64) Verdict {
 	case current.Revision < basedOn:
 		return Verdict{SupersededBy: "a restore from a backup"}
 	}
-	return Verdict{KeepsInstances: current.Submitted != 0 && current.Revision > basedOn}
+	return Verdict{KeepsInstances: current.Scaled > basedOn, KeepsTemporaryScale: current.ScaledTemporarily > basedOn}
+}
+
+// CheckSpec is Check for the deploy of a spec. A cancel stops only the spec that it has ended, since people cancel a
+// deploy to let another one through.
+func CheckSpec(current *record.Intent, basedOn uint64, digest string) Verdict {
+	if current.Cancelled > basedOn && current.CancelledDigest == digest {
+		return Verdict{SupersededBy: "a cancel by " + current.CancelledBy}
+	}
+	return Check(current, basedOn)
 }

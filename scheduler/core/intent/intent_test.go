@@ -29,6 +29,10 @@ func TestCheck(t *testing.T) {
 		"the clock went back":  {Submit(deployed, Rollback, "bob", 50), seen, by("a rollback by bob")},
 		"a later scale":        {Scale(deployed), seen, Verdict{KeepsInstances: true}},
 		"an earlier scale":     {Scale(deployed), seen + 1, Verdict{}},
+		"a temporary scale":    {ScaleTemporarily(deployed), seen, Verdict{KeepsTemporaryScale: true}},
+		"a later cancel":       {Cancel(deployed, "spec", "bob"), seen, by("a cancel by bob")},
+		"an earlier cancel":    {Cancel(deployed, "spec", "bob"), seen + 1, Verdict{}},
+		"another's cancel":     {Cancel(deployed, "other", "bob"), seen, Verdict{}},
 		"created meanwhile":    {deployed, 0, by("a deploy by ann")},
 		"restored":             {deployed, 200, by("a restore from a backup")},
 		"of an old release":    {Of(key, &record.Job{CreatedAt: seen}, nil), seen, Verdict{}},
@@ -38,6 +42,6 @@ func TestCheck(t *testing.T) {
 		"its group removed it": {missing(ended, &record.GroupMember{Deploy: 1, Removed: true}), seen, Verdict{}},
 		"a person removed it":  {missing(ended, &record.GroupMember{Deploy: 1}), seen, by("a removal")},
 	} {
-		require.Equal(t, tt.want, Check(tt.current, tt.basedOn), name)
+		require.Equal(t, tt.want, CheckSpec(tt.current, tt.basedOn, "spec"), name)
 	}
 }

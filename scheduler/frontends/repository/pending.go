@@ -23,8 +23,11 @@ func baseRevision(v *engine.View, job string, isRepeated bool) uint64 {
 	switch rec := v.Job(job); {
 	case rec.GetRemoving():
 		return 0
-	case rec == nil, isRepeated: // a scale is newer than a definition that was deployed before it
+	case isRepeated: // a scale is newer than a definition that was deployed before it
 		return intentOf(v, job).Submitted
+	case rec == nil:
+		current := intentOf(v, job)
+		return max(current.Submitted, current.Cancelled)
 	default:
 		return rec.IntentRevision()
 	}
@@ -71,8 +74,9 @@ func (f *follower) isOvertaken(v *engine.View, repo *record.Repository, rec *rec
 		return false
 	}
 	current, latest := intentOf(v, rec.Job), v.Deploy(rec.Job, job.GetLastDeploy())
-	wasCancelled := current.Submitted > revision && latest.WasEndedByPerson() && hasSpec(rec, latest)
-	return wasCancelled || intent.Check(current, f.basedOn(v, repo, rec)).SupersededBy != ""
+	wasEnded := current.Submitted > revision && latest.WasEndedByPerson() && hasSpec(rec, latest)
+	wasCancelled := current.Cancelled > revision && slices.Contains(rec.Specs, specID(current.CancelledDigest))
+	return wasEnded || wasCancelled || intent.Check(current, f.basedOn(v, repo, rec)).SupersededBy != ""
 }
 
 // dropOvertaken records the jobs of a change that are no longer to be deployed, and returns the rest. A file is
