@@ -11,6 +11,17 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
+// CheckYAML explains a syntax error in the first document of another tool's file. It does not quote the line, which may
+// have a password.
+func CheckYAML(name string, text []byte) error {
+	err := yaml.Unmarshal(text, new(yaml.Node))
+	if _, isSyntax := errors.AsType[*yaml.LoadError](err); !isSyntax {
+		return nil
+	}
+	p := newFile(name, text).syntaxError(err).Problems[0]
+	return fmt.Errorf("%s: %s", p.Where, p.Message)
+}
+
 // syntaxError converts a YAML parser error into one that locates the mistake and explains how to fix it.
 func (f file) syntaxError(err error) *Error {
 	var loadErr *yaml.LoadError

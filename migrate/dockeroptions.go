@@ -94,6 +94,11 @@ func (d *DockerRun) apply(at, name, value string) (err error) {
 		omit(Decide, "output goes to files in the sandbox; see `logs`")
 	case "volume-driver", "volumes-from", "mount":
 		return errors.New("**its data is lost with each task**; see `volumes`")
+	case "network":
+		if value == string(api.NetworkHost) || value == string(api.NetworkNone) {
+			return errors.New("if the job needs it, set `network: " + value + "`, and remove its container ports")
+		}
+		fallthrough
 	default:
 		return errors.New("there is no equivalent of it, or of its value; check whether the job needs it")
 	}

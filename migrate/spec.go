@@ -33,3 +33,7 @@ func LiteralArgs(words ...string) (args []string) {
 	}
 	return args
 }
+
+// RootVolumeDetail is the note for a volume of the agent's root directory, which is left out.
+const RootVolumeDetail = "the agent's `/` cannot be mounted: add the directories that the job needs to `volumes`, " +
+	"or run it without an image"

@@ -49,6 +49,8 @@ func (t *translator) addVolume(host, mountPath string, readOnly bool) {
 		t.AddNote(migrate.Decide, "volume "+mountPath,
 			"was in the sandbox, where Perigee has no volumes: add %s to volumes at an absolute path, and use that",
 			host)
+	case host == "/":
+		t.AddNote(migrate.Missing, "volume "+mountPath, migrate.RootVolumeDetail)
 	default:
 		s.Volumes = append(s.Volumes, api.Volume{Path: mountPath, Host: host, ReadOnly: readOnly && host != ""})
 		if host != "" {

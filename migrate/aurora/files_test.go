@@ -69,7 +69,7 @@ func TestLoadFiles_ReportsAllErrors(t *testing.T) {
 		{"include('missing.aurora')", "FileNotFoundError at PATH:1: "},
 		{"import urllib2", "at PATH:1: No module named 'urllib2': Python 3 runs it"},
 		{"exit(3)", "ended the program: 3"},
-		{"\njobs = [Jbo()]", "NameError at PATH:2: name 'Jbo' is not defined"},
+		{"\njobs = [Jbo()]", "NameError at PATH:2: name 'Jbo' is not defined: if your site's Aurora client"},
 	} {
 		path := filepath.Join(dir, fmt.Sprint(i, ".aurora"))
 		require.NoError(t, os.WriteFile(path, []byte(file[0]), 0o644))

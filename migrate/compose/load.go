@@ -18,6 +18,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -62,6 +63,9 @@ func Import(ctx context.Context, o Options) (jobs []*migrate.Job, from string, e
 	for i, name := range o.Files {
 		files[i].Content, err = readText(name)
 		if err != nil {
+			return nil, "", err
+		}
+		if err := config.CheckYAML(name, files[i].Content); err != nil {
 			return nil, "", err
 		}
 		files[i].Filename = name
@@ -152,10 +156,10 @@ func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile
 		}
 		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), withoutValues(err))
 	}
-	if err := p.keepFields(model); err != nil { // first, since ModelToProject changes the model
+	if err := p.keepFields(model); err != nil { // first, since toProject changes the model
 		return err
 	}
-	p.Project, err = loader.ModelToProject(model, options, details)
+	p.Project, err = toProject(model, options, details)
 	if err != nil {
 		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), err)
 	}

@@ -33,6 +33,7 @@ type mesosService struct {
 	ContainerName                              string `yaml:"container_name"`
 	ContainerType                              string `yaml:"container_type"`
 	NetworkMode                                string `yaml:"network_mode"`
+	PullPolicy                                 string `yaml:"pull_policy"`
 	Shell, Privileged                          bool
 	Arguments, Ports, Volumes                  []string
 	CapAdd                                     []string `yaml:"cap_add"`
@@ -251,6 +252,8 @@ func (m *mesosService) deployConfig() (*types.DeployConfig, error) {
 	return c, nil
 }
 
+const defaultPullDetail = "by default, mesos-compose pulls the image at each start. In Perigee, " + pullDetail
+
 var vaultReference = lazyregexp.New(`^vault://(.+):([^:]+)$`)
 
 // addExtensions translates what Compose cannot express.
@@ -261,6 +264,9 @@ func (s *service) addExtensions(m mesosService) {
 		if strings.EqualFold(m.ContainerType, "mesos") {
 			spec.Containerizer = api.ContainerizerMesos
 		}
+	}
+	if spec.Image != "" && m.PullPolicy == "" {
+		s.AddNote(migrate.Changed, "pull_policy", defaultPullDetail)
 	}
 	words := append([]string{m.Command}, m.Arguments...)
 	switch {

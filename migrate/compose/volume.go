@@ -37,6 +37,8 @@ func (s *service) addVolumes() {
 		case v.Type != types.VolumeTypeBind:
 			s.AddNote(migrate.Missing, at, "nothing is mounted at %s: Perigee has no volumes of type %s", v.Target,
 				v.Type)
+		case path.Clean(v.Source) == "/":
+			s.AddNote(migrate.Missing, at, migrate.RootVolumeDetail)
 		case filepath.IsLocal(s.project.relative(v.Source)):
 			copies = append(copies, s.addProjectMount(at, v))
 		case s.mount(at, api.Volume{Path: v.Target, Host: path.Clean(v.Source), ReadOnly: v.ReadOnly}):

@@ -129,6 +129,9 @@ func (b *builder) addLabels(prefix string, labels value) {
 			b.Spec.Stop = cmp.Or(b.Spec.Stop, &api.Stop{})
 			b.Spec.Stop.Drain = api.Duration(5 * time.Second)
 			b.note(migrate.Changed, labels, "`stop.drain` gives the load balancer 5s to remove a task before it stops")
+		case name == "MARATHON_SINGLE_INSTANCE_APP" && strings.EqualFold(label.text(), "true"):
+			b.note(migrate.Prepare, label, "two instances must never run together: **stop it in Marathon first**, "+
+				"and do not scale the job above 1")
 		case strings.HasPrefix(name, "VIP_"), name == "DCOS_SERVICE_NAME":
 			b.note(migrate.Missing, label, "DC/OS does not route this address to Perigee's tasks: see docs/users/routing.md")
 		}

@@ -77,3 +77,21 @@ func TestScheduleOfARunningSchedulerNeedsADecision(t *testing.T) {
 		}
 	}
 }
+
+func TestNotes_GiveAdviceThatWorks(t *testing.T) {
+	t.Parallel()
+	for want, fields := range map[string]string{
+		"stop it in Marathon first": `"labels": {"MARATHON_SINGLE_INSTANCE_APP": "true"}`,
+		"reserved for another role": `"acceptedResourceRoles": ["slave_public"]`,
+		"`/` cannot be mounted": `"container": {"docker": {"image": "a"},
+			"volumes": [{"containerPath": "/rootfs", "hostPath": "/", "mode": "RO"}]}`,
+		"set `network: host`": `"container": {"docker": {"image": "a", "network": "BRIDGE",
+			"parameters": [{"key": "net", "value": "host"}]}}`,
+	} {
+		jobs, err := tryImport(`{"id": "a", "cmd": "x", ` + fields + `}`)
+		require.NoError(t, err)
+		notes, _ := migrate.Summarize(jobs, migrate.Note.NeedsAttention)
+		assert.Contains(t, notes, want)
+		assert.NotRegexp(t, "constraints|images.volumes", notes)
+	}
+}

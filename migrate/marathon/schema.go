@@ -49,7 +49,8 @@ var (
 		"`health`")
 	upgradeRows = carried("minimumHealthCapacity maximumOverCapacity", "`update`")
 	rolesRows   = unsupported("acceptedResourceRoles",
-		"tasks use the resources of `mesos.role`, and unreserved ones: choose agents with `constraints`", `["*"]`)
+		"tasks use the resources of `mesos.role`, and unreserved ones. No task can run on an agent that is "+
+			"reserved for another role, such as `slave_public`, until an operator changes that reservation", `["*"]`)
 	replacementRows = slices.Concat(
 		adapted("killSelection", "scaling down stops the instances with the highest numbers", `"YOUNGEST_FIRST"`),
 		carried("unreachableStrategy unreachableStrategy.inactiveAfterSeconds", "`unreachable`"),

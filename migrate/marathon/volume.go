@@ -48,6 +48,8 @@ func (b *builder) addVolume(v value, mount api.Volume) {
 		}
 	case b.Spec.Image == "" || !path.IsAbs(mount.Path):
 		b.reportUnmounted(v, mount.Path)
+	case path.Clean(mount.Host) == "/":
+		b.note(migrate.Missing, v, migrate.RootVolumeDetail)
 	default:
 		b.mount(v, mount)
 	}

@@ -83,6 +83,8 @@ func (t *translation) addVolume(at string, v volume) {
 		t.AddNote(migrate.Missing, at, "a volume needs an image and an absolute path: use the agent's path directly")
 	case strings.Contains(out.Path+out.Host, "$"):
 		t.AddNote(migrate.Missing, at, "all tasks have the same volumes: mount the parent directory")
+	case out.Host == "/":
+		t.AddNote(migrate.Missing, at, migrate.RootVolumeDetail)
 	case path.IsAbs(out.Host):
 		t.Spec.Volumes = append(t.Spec.Volumes, out)
 	case v.Host == "":

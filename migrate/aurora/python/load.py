@@ -131,6 +131,8 @@ def describe_error(e):
     hint = ""
     if isinstance(e, SyntaxError) or isinstance(e, (ImportError, NameError)) and OLD.search(str(e)):
         hint = ": Python 3 runs it, so rewrite this if only Python 2 has it"
+    elif isinstance(e, NameError):
+        hint = ": if your site's Aurora client defines it, import from the scheduler: perigee import aurora URL"
     return f"{type(e).__name__}{' at ' + lines[-1] if lines else ''}: {e}{hint}"
 
 
