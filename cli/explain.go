@@ -54,6 +54,8 @@ type explanation struct {
 	// LastEnd is like LastFailure, but includes tasks that were lost because of the cluster, which do not count as
 	// failures.
 	LastEnd map[string]api.Task `json:"last_end,omitempty"`
+	// hasRunSince has the names whose LastEnd is outdated: a later task has run until it was stopped or unreachable.
+	hasRunSince map[string]bool
 	// LastRun is the last run of a cron or batch job, if it did not succeed, or needed more memory than expected.
 	LastRun *api.Run `json:"last_run,omitempty"`
 	// Runs are the newest unfinished runs of a workflow. TaskJobs explains their task jobs that have problems.
@@ -82,7 +84,7 @@ func (e *explanation) readFailureOutput(ctx context.Context, c *client.Client) {
 	defer cancel()
 	var failed *api.Task
 	if tasks := e.replacementsFirst(slices.Concat(e.Waiting, e.unplaced, e.NotReady)); len(tasks) > 0 {
-		if t, ok := e.LastFailure[targetName(&tasks[0])]; ok {
+		if t, ok := e.predecessorOf(&tasks[0]); ok && t.State == "failed" {
 			failed = &t
 			e.tails = map[string][]string{t.ID: streamTails(ctx, c, t.ID)}
 		}
@@ -90,6 +92,12 @@ func (e *explanation) readFailureOutput(ctx context.Context, c *client.Client) {
 	if d := e.Job.LatestDeploy; d != nil && (failed == nil || failed.Deploy != d.Number) {
 		e.deployLog = deployFailureLog(ctx, c, d)
 	}
+}
+
+// predecessorOf returns the failed or lost task that may explain why a task is not running.
+func (e *explanation) predecessorOf(t *api.Task) (api.Task, bool) {
+	last, ok := e.LastEnd[targetName(t)]
+	return last, ok && !e.hasRunSince[targetName(t)]
 }
 
 // hasProblems reports whether the job is paused or quarantined, or has tasks that are not running normally.
@@ -138,6 +146,7 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		Waiting:     []api.Task{},
 		NotReady:    []api.Task{},
 		LastFailure: map[string]api.Task{},
+		hasRunSince: map[string]bool{},
 		LastEnd:     map[string]api.Task{},
 
 		Containerizers: map[api.Containerizer]int{},
@@ -168,6 +177,9 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		}
 		if t.Ready {
 			e.serving[targetName(&t)] = true
+		}
+		if t.EndedAt != nil || t.State == "unreachable" {
+			e.hasRunSince[targetName(&t)] = t.State == "unreachable" || t.State == "killed" && t.RunningAt != nil
 		}
 		switch {
 		case t.EndedAt != nil:
@@ -409,7 +421,7 @@ func printPending(o *output, p api.PendingReason) {
 }
 
 func printLastEnd(o *output, e *explanation, t *api.Task) {
-	if f, ok := e.LastEnd[targetName(t)]; ok && (t.Run == "" || e.failedStarts[targetName(t)] == 0) {
+	if f, ok := e.predecessorOf(t); ok && (t.Run == "" || e.failedStarts[targetName(t)] == 0) {
 		o.printf("  %s ago task %s %s: %s\n", o.since(f.EndedAt), f.ID, f.State, endReason(&f))
 		mayHaveOutput := f.RunningAt != nil || len(e.tails[f.ID]) > 0 // not after a failed download
 		if f.State == "failed" && mayHaveOutput {

@@ -175,3 +175,16 @@ func TestExplain_NamesTheSidecarThatDelaysReadiness(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "web/prod/site/0 is not ready: "+task.ReadyWait)
 }
+
+func TestExplain_BlamesNoOldFailureForADeadMachine(t *testing.T) {
+	t.Parallel()
+	const job, path = "web/prod/shop", "/v1/jobs/web/prod/shop"
+	_, out, errs := newFakeAPI(t, map[string]any{
+		"GET " + path: api.Job{Job: job, Kind: api.KindService, Tasks: api.Counts{Unreachable: 1}},
+		"GET " + path + "/tasks": api.Page[api.Task]{Items: []api.Task{
+			{ID: "t-1", Job: job, Instance: new(0), State: "failed", Message: "KeyError", EndedAt: new(time.Now())},
+			{ID: "t-2", Job: job, Instance: new(0), State: "unreachable", Host: "agent17"}}},
+	}).run("explain", job)
+	require.Contains(t, out, "agent17", errs)
+	require.NotContains(t, out, "KeyError")
+}

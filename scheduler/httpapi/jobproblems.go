@@ -50,7 +50,7 @@ func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *rec
 	}
 	if counts.Unreachable > 0 {
 		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_UNREACHABLE)
-		detail := t.Message
+		detail := "Mesos has lost contact with the agent on " + t.Host // its "health check" is not the job's
 		if n := counts.UnconfirmedEndpoints; n > 0 {
 			detail = "most agents vanished together, so check the network of the Mesos master; " +
 				english.Plural(n, "endpoint stays", "endpoints stay") + " in routing, unconfirmed"

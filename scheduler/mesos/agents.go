@@ -203,12 +203,25 @@ func coreAgent(a *master.Response_GetAgents_Agent, f FrameworkOptions) placement
 	agent.AllocatedMemory = sumResources(a.AllocatedResources, func(r *mesos.Resource) bool {
 		return r.AllocationInfo == nil || r.AllocationInfo.GetRole() == f.Role
 	}).Memory
+	agent.OtherRole = reservingRole(a.TotalResources, agent.Total, f.Role)
 	addStorage(&agent, a.TotalResources, a.Capabilities, isOurs)
 	if a.AgentInfo.ID != nil {
 		agent.ID = a.AgentInfo.ID.Value
 	}
 	agent.URL = listedURL(a)
 	return agent
+}
+
+// reservingRole returns a role whose reservation leaves ours without CPUs or memory, or "".
+func reservingRole(all []mesos.Resource, left placement.Amounts, ours string) string {
+	for i := range all {
+		r := &all[i]
+		isExhausted := r.Name == "cpus" && left.CPUs == 0 || r.Name == "mem" && left.Memory == 0
+		if isExhausted && !isAllocatable(r, ours) {
+			return reservedFor(r)
+		}
+	}
+	return ""
 }
 
 // listedURL returns the URL of an agent's API, or "".

@@ -19,3 +19,13 @@ func TestAgents_CountOnlyTheAllocationOfOurRole(t *testing.T) {
 	}
 	require.EqualValues(t, 96_000, coreAgent(listed, FrameworkOptions{Role: "perigee"}).AllocatedMemory)
 }
+
+func TestAgents_NameTheRoleThatHasReservedThem(t *testing.T) {
+	t.Parallel()
+	listed := &master.Response_GetAgents_Agent{TotalResources: []mesos.Resource{{
+		Name: "cpus", Type: mesos.SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: 4},
+		Reservations: []mesos.Resource_ReservationInfo{{Role: new("slave_public")}},
+	}}}
+	require.Equal(t, "slave_public", coreAgent(listed, FrameworkOptions{Role: "perigee"}).OtherRole)
+	require.Empty(t, coreAgent(listed, FrameworkOptions{Role: "slave_public"}).OtherRole)
+}

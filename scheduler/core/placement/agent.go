@@ -20,6 +20,8 @@ type Agent struct {
 	Barred        Barred
 	Maintenance   Window
 	Images        Images
+	// OtherRole has reserved all of the agent's CPUs or memory, or the first part of them; "" if some are left.
+	OtherRole string
 	// AllocatedMemory is used by the tasks and executors of our role, in the unit of Amounts.
 	AllocatedMemory int64
 	Storage         *Storage
@@ -63,6 +65,7 @@ type agent struct {
 	described     bool // host, attributes and set have been set
 	total         Amounts
 	totalPorts    []PortRange
+	otherRole     string
 	active        bool // as reported by the master; true while unknown
 	reactivated   bool // an offer has made it active since the master's last list
 	// listedDeactivated means that an operator, and no outage, has made it inactive. An offer does not clear it.
@@ -157,6 +160,7 @@ type Status struct {
 	Attributes    Attributes
 	Total         Amounts // zero if the master does not show it
 	TotalPorts    []PortRange
+	OtherRole     string // see Agent
 	Offered       Amounts
 	Holds         bool    // has an offer
 	Ports         int     // on offer
@@ -219,7 +223,7 @@ func (p *Placer) Agents() []Status {
 	all, production := slices.Grow([]Status(nil), len(p.all)), &Class{Production: true}
 	for _, a := range p.sortedAgents() {
 		all = append(all, Status{ID: a.id, Host: a.host, URL: a.url, Attributes: a.attributes,
-			Total: a.total, TotalPorts: a.totalPorts, Offered: a.free,
+			Total: a.total, TotalPorts: a.totalPorts, Offered: a.free, OtherRole: a.otherRole,
 			Holds: len(a.offers) > 0, Ports: a.nports, Tasks: a.tasks, Lingering: a.lingering,
 			Used: a.used.Plus(a.storage.idle()), Storage: a.storage.listed,
 			Active: a.active, Barred: a.barred, Held: a.held, Maintenance: a.maintenance, Images: a.images,
@@ -258,6 +262,7 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		a.listedDeactivated = known.Barred == BarredDeactivated
 		a.maintenance, a.totalPorts, a.reactivated = known.Maintenance, known.TotalPorts, false
 		a.storage.listed, a.storage.setAside = known.Storage, known.Storage.setAside()
+		a.otherRole = known.OtherRole
 		a.compareAllocated(known.AllocatedMemory, p.now)
 		p.setImages(a, known.Images)
 		wasBarred := a.barred != BarredNot

@@ -32,7 +32,7 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	p.prepareRules(cl)
 	var counts [numFilters]int
 	var maxFree [numFilters]int64
-	var examples [numFilters]*agent
+	var examples, reserved [numFilters]*agent
 	var nearest *agent
 	shortest := int64(0)
 	p.Visits += len(p.all)
@@ -40,6 +40,9 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 		f, short := cl.wouldReject(a)
 		counts[f]++
 		examples[f] = firstByName(examples[f], a)
+		if a.otherRole != "" && (f == byOffer || f.isCapacity()) {
+			reserved[f] = firstByName(reserved[f], a)
+		}
 		maxFree[f] = max(maxFree[f], cl.freeOn(a, f))
 		if f == byCPUs || f == byMemory || f == byDisk || f == byPorts || f == byFreeGPUs && a.hasGPUs {
 			if nearest == nil || short < shortest || short == shortest && a.host < nearest.host {
@@ -53,6 +56,9 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	for f := fits + 1; f < numFilters; f++ {
 		if counts[f] > 0 {
 			detail := cl.detail(f, maxFree[f]) + cl.example(f, examples[f])
+			if a := reserved[f]; a != nil {
+				detail += fmt.Sprintf("; %s is reserved for the role %s, which Perigee cannot use", a.host, a.otherRole)
+			}
 			if counts[fits] == 0 && (f == byConstraint || f == byLimit) {
 				detail += p.misspellingHint(cl)
 			}
@@ -198,7 +204,7 @@ func (cl *Class) freeOn(a *agent, f filter) int64 {
 	case byStarts:
 		return int64(a.starts.inFlight)
 	case byOffer:
-		if a.listed && a.total == (Amounts{}) {
+		if a.listed && a.total == (Amounts{}) && a.otherRole == "" {
 			return hidden
 		}
 	}
