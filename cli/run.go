@@ -216,6 +216,9 @@ func (r *runWatch) handleEvent(e *api.Event) {
 	if !r.quiet && (finished || len(r.ids) <= 3) {
 		r.screen.printLine(r.Out, eventLine(r.output, e, false))
 	}
+	if r.quiet && !r.isJSON() && shortType(e) == "task.lost" { // it may have no log that says so
+		r.notice("task %s was lost%s%s", e.Data.Task, prefixed(" on ", e.Data.Host), prefixed(": ", e.Data.Message))
+	}
 	if finished {
 		r.markEnded(e.Data.Run, e.Data.State)
 	}

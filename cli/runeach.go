@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
@@ -26,13 +28,12 @@ type eachRow struct {
 
 // readEach returns the parameters of the runs that --each describes. arg is NAME=FILE, for a file with a value on each
 // line, or FILE, for a CSV table whose first line names the parameters.
-func readEach(arg string, in io.Reader) ([]eachRow, error) {
+func readEach(arg string, in io.Reader) (rows []eachRow, skipped int, err error) {
 	name, file, perLine := strings.Cut(arg, "=")
 	if !perLine {
 		file = arg
 	}
 	var data []byte
-	var err error
 	if file == "-" {
 		file = "stdin"
 		data, err = io.ReadAll(in)
@@ -40,26 +41,25 @@ func readEach(arg string, in io.Reader) ([]eachRow, error) {
 		data, err = os.ReadFile(file)
 	}
 	if err != nil {
-		return nil, usageErrorf("--each: %v", err)
+		return nil, 0, usageErrorf("--each: %v", err)
 	}
 	if data, err = strict.ToUTF8(data); err != nil {
-		return nil, usageErrorf("--each %s: %v", arg, err)
+		return nil, 0, usageErrorf("--each %s: %v", arg, err)
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	var rows []eachRow
 	if perLine {
 		for i, line := range strings.Split(text, "\n") {
 			if !isBlank(line) {
 				rows = append(rows, eachRow{map[string]string{name: line}, fmt.Sprintf("%s:%d", file, i+1)})
 			}
 		}
-	} else if rows, err = readTable(file, text); err != nil {
-		return nil, usageErrorf("--each %s: %v", arg, err)
+	} else if rows, skipped, err = readTable(file, text); err != nil {
+		return nil, 0, usageErrorf("--each %s: %v", arg, err)
 	}
 	if len(rows) == 0 {
-		return nil, usageErrorf("--each %s: the file describes no runs", arg)
+		return nil, 0, usageErrorf("--each %s: the file describes no runs", arg)
 	}
-	return rows, nil
+	return rows, skipped, nil
 }
 
 // newRun returns the run of a row. Its values replace those of the flags, except for empty resources.
@@ -84,9 +84,12 @@ func (row eachRow) newRun(run api.NewRun) (api.NewRun, error) {
 
 // startEach starts the runs that --each describes.
 func startEach(ctx context.Context, a *app, c *client.Client, job string, run api.NewRun, f runFlags) error {
-	rows, err := readEach(f.each, a.In)
+	rows, skipped, err := readEach(f.each, a.In)
 	if err != nil {
 		return err
+	}
+	if skipped > 0 {
+		a.warn("--each: skipped " + english.Count(skipped, "row") + " without values")
 	}
 	normalizeFloats(ctx, c, job, rows)
 	if run.Group == "" {
@@ -100,6 +103,9 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	}
 	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
 	defer cancel()
+	if err := checkAllRuns(ctx, c, job, runs); err != nil {
+		return locateRows(err, rows, 0)
+	}
 	ids, warnings, err := c.StartManyRunsWithWarnings(ctx, job, runs, client.WriteOptions{})
 	a.output.warn(warnings...)
 	if err != nil {
@@ -108,6 +114,31 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
 	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
+}
+
+// checkAllRuns rejects the first invalid run, if the runs need several requests. The scheduler checks only one request
+// at a time, and would have started the runs before it.
+func checkAllRuns(ctx context.Context, c *client.Client, job string, runs []api.NewRun) error {
+	if len(runs) <= api.MaxRunsPerCall {
+		return nil
+	}
+	j, err := c.Job(ctx, job)
+	if err != nil || j.Spec == nil {
+		return err
+	}
+	spec := j.Spec.WithDefaults()
+	for i, run := range runs {
+		_, problems := spec.BindParameters(run.Parameters)
+		problems = append(problems, spec.CheckRunResources(run.Resources)...)
+		for k := range problems {
+			problems[k].Location = fmt.Sprintf("runs[%d].%s", i, problems[k].Location)
+		}
+		if len(problems) > 0 {
+			return &api.Problem{Status: http.StatusUnprocessableEntity, Errors: problems,
+				Detail: "a row is invalid, so no run was started"}
+		}
+	}
+	return nil
 }
 
 // normalizeFloats replaces decimal commas in the values of float parameters. Other values are text, and stay as they are.

@@ -20,23 +20,25 @@ const (
 	byteOrderMark  = "\ufeff"
 )
 
-// readTable reads a table in CSV whose lines end with LF. It skips blank rows, and empty columns without a name.
-func readTable(file, text string) ([]eachRow, error) {
+// readTable reads a table in CSV whose lines end with LF. It skips empty lines, and empty columns without a name.
+// It also skips rows whose cells are all blank, and counts them.
+func readTable(file, text string) (rows []eachRow, skipped int, _ error) {
 	r := newTableReader(text)
 	var columns []string
-	var rows []eachRow
 	for {
 		cells, err := r.Read()
 		if errors.Is(err, io.EOF) {
-			return rows, nil
+			return rows, skipped, nil
 		}
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		line, _ := r.FieldPos(0)
 		switch {
 		case isBlank(strings.Join(cells, "")):
-			continue
+			if columns != nil {
+				skipped++
+			}
 		case columns == nil:
 			columns, err = columnNames(cells)
 		case strings.HasPrefix(cells[0], byteOrderMark):
@@ -47,7 +49,7 @@ func readTable(file, text string) ([]eachRow, error) {
 			rows = append(rows, row)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", line, err)
+			return nil, 0, fmt.Errorf("line %d: %w", line, err)
 		}
 	}
 }

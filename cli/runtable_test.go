@@ -27,7 +27,7 @@ func TestEach_ReadsATableHoweverItWasSaved(t *testing.T) {
 		"an empty first column":    "\tmodel\tresources.cpus\n\tspam\t0.75\n\t007\t\n",
 		"a space after each comma": "resources.cpus, model\n0.75, spam\n, \"007\"\n",
 	} {
-		rows, err := readEach("-", strings.NewReader(text))
+		rows, _, err := readEach("-", strings.NewReader(text))
 		require.NoError(t, err, name)
 		var runs []string
 		for _, row := range rows {
@@ -38,7 +38,7 @@ func TestEach_ReadsATableHoweverItWasSaved(t *testing.T) {
 		}
 		require.Equal(t, []string{"spam cpus=0.75", "007 "}, runs, name)
 	}
-	rows, err := readEach("model=-", strings.NewReader("a\rb\r"))
+	rows, _, err := readEach("model=-", strings.NewReader("a\rb\r"))
 	require.NoError(t, err)
 	require.Equal(t, []eachRow{
 		{map[string]string{"model": "a"}, "stdin:1"}, {map[string]string{"model": "b"}, "stdin:2"},
@@ -54,7 +54,7 @@ func TestEach_RejectsAnAmbiguousTable(t *testing.T) {
 		"a\n1\n\ufeffa\n2\n": "line 3: another file begins here",
 		"a,b\n,\n":           "the file describes no runs",
 	} {
-		_, err := readEach("-", strings.NewReader(text))
+		_, _, err := readEach("-", strings.NewReader(text))
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -69,7 +69,7 @@ func TestEach_ChangesOnlyTheCommasOfFloats(t *testing.T) {
 	defer server.Close()
 	c, err := client.New(server.URL)
 	require.NoError(t, err)
-	rows, err := readEach("-", strings.NewReader("rate;pages\n0,75;1,2\n1,500;3\n"))
+	rows, _, err := readEach("-", strings.NewReader("rate;pages\n0,75;1,2\n1,500;3\n"))
 	require.NoError(t, err)
 	normalizeFloats(t.Context(), c, "ml/prod/train", rows)
 	require.Equal(t, map[string]string{"rate": "0.75", "pages": "1,2"}, rows[0].values)
