@@ -82,8 +82,12 @@ func (d *doctor) checkAgents(context.Context) []Finding {
 	}
 	var findings []Finding
 	for _, p := range order {
+		report := failed
+		if p.advice == balancerAdvice {
+			report = warning
+		}
 		findings = append(findings,
-			failed(p.advice, "%d of %d agents %s: %s", len(hosts[p]), len(d.visited), p.message, few(hosts[p])))
+			report(p.advice, "%d of %d agents %s: %s", len(hosts[p]), len(d.visited), p.message, few(hosts[p])))
 	}
 	switch {
 	case len(d.visited) == busy:
@@ -132,6 +136,8 @@ func (d *doctor) diagnose(v mesos.ProbeResult) problem {
 			fmt.Sprintf("cannot run anything as user %s (mesos.user)", user),
 			"set mesos.user to root, or create the user on every agent",
 		}
+	case d.executorHost() != "" && d.awaitsScheduler(v.Download):
+		return problem{"were not checked, since " + url + " responds with 503", balancerAdvice}
 	case v.Download != "":
 		return problem{fmt.Sprintf("cannot download from %s: %s", url, v.Download), d.downloadAdvice(v.Download)}
 	case strings.Contains(v.Message, "Failed to fetch"):

@@ -22,6 +22,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/cli"
 	"github.com/perigee-sched/perigee/cli/doctor"
 	"github.com/perigee-sched/perigee/config"
@@ -253,6 +254,13 @@ func TestRun(t *testing.T) {
 			t.Cleanup(s.Close)
 			p.settings["EXECUTOR_URL"] = s.URL + "/perigee-executor"
 		}, `failed agents: 2 of 2 agents cannot download from http://127.0.0.1:\d+/perigee-executor: received HTTP return code 404: .* → have agents reach it: correct executor.url`},
+		"a load balancer without a scheduler": {true, func(p *installation) {
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}))
+			t.Cleanup(s.Close)
+			p.settings["EXECUTOR_URL"] = s.URL + api.ExecutorPath
+		}, `(?s)without a scheduler → start a scheduler.*warning agents: 2 of 2 agents were not checked`},
 		"a firewall": {true, func(p *installation) {
 			mute, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
 )
@@ -63,8 +64,21 @@ func (d *doctor) checkReachable(ctx context.Context, client *http.Client, settin
 	if err == nil {
 		return passed("%s is reachable", address)
 	}
+	if d.awaitsScheduler(err.Error()) {
+		return warning(balancerAdvice, "%s responds with 503, as a load balancer does without a scheduler", address)
+	}
 	return failed(reachAdvice(err, setting), "%s, from this machine: %s", address, rootCause(err))
 }
+
+const balancerAdvice = "start a scheduler, and run doctor again"
+
+// awaitsScheduler reports whether a request has failed as it must behind a load balancer before the first start.
+func (d *doctor) awaitsScheduler(failure string) bool {
+	return !d.schedulerRunning && unavailableStatus().MatchString(failure)
+}
+
+// unavailableStatus matches the errors of ping and of Mesos's fetcher for a 503.
+var unavailableStatus = lazyregexp.New(`(with|code) 503\b`)
 
 // checkReady checks whether the scheduler that runs here is ready.
 func (d *doctor) checkReady(ctx context.Context, client *http.Client) Finding {
