@@ -56,7 +56,10 @@ def copy(old: zipfile.ZipFile, new: zipfile.ZipFile) -> None:
         content = old.read(name)
         if name == UTIL:
             content = content.replace(b"open(filename, 'rU')", b"open(filename)")
-        new.writestr(zipfile.ZipInfo(name), content, zipfile.ZIP_DEFLATED)
+        entry = zipfile.ZipInfo(name)
+        is_executable = entry.is_dir() or old.getinfo(name).external_attr >> 16 & 0o100
+        entry.external_attr = (0o755 if is_executable else 0o644) << 16  # pex unpacks with these modes
+        new.writestr(entry, content, zipfile.ZIP_DEFLATED)
 
 
 if __name__ == "__main__":

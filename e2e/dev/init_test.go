@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"archive/zip"
 	"context"
 	"os"
 	"path/filepath"
@@ -76,6 +77,13 @@ func buildWithPEX(t *testing.T, source, entryPoint, output string) {
 	env := append(os.Environ(), path, testenv.PythonPath())
 	python := testenv.Program(t, testenv.Python)
 	require.NoError(t, program.Command("../..", env, python, "examples/build_pex.py", source, entryPoint, output))
+	archive, err := zip.OpenReader(output)
+	require.NoError(t, err)
+	defer archive.Close()
+	for _, f := range archive.File {
+		isUsable := f.Mode().Perm() == 0o755 || f.Mode().Perm() == 0o644 && !f.Mode().IsDir()
+		require.True(t, isUsable, "%s has the mode %s", f.Name, f.Mode())
+	}
 }
 
 func TestInit_ImageRunsOnDev(t *testing.T) {
