@@ -26,6 +26,7 @@ func (r *Resolver) setContainerizers(v *engine.View, u *admit.Unit, out *unitRes
 		}
 		image.Containerizers, out.warnings = []api.Containerizer{api.ContainerizerMesos}, append(out.warnings, problem)
 	}
+	out.warnings = append(out.warnings, dockerWarnings(u.Spec, image)...)
 	out.Image, err = json.Marshal(image)
 	return err
 }
