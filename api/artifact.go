@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 )
 
 // FileName returns the name of a's file in the sandbox: Name, or else the last segment of the URI's path, or "" if that
@@ -22,6 +23,11 @@ func (a Artifact) FileName() string {
 		return ""
 	}
 	return path.Base(u.Path)
+}
+
+// UsesBuckets reports whether any of the spec's own artifacts has an s3:// URI.
+func (s *Spec) UsesBuckets() bool {
+	return slices.ContainsFunc(s.Artifacts, func(a Artifact) bool { return s3uri.Is(a.URI) })
 }
 
 var archiveSuffixes = []string{".tar.gz", ".tgz", ".tar", ".zip"}
@@ -85,12 +91,16 @@ func (p *problems) checkURI(at, uri string) bool {
 		if u.Hostname() == "" {
 			p.add(at, uri, "names no host: write it as %s://host/path", u.Scheme)
 		}
+	case s3uri.Scheme:
+		if _, err := s3uri.Parse(uri); err != nil {
+			p.add(at, uri, "%v", err)
+		}
 	case "file":
 		p.checkFileURI(at, uri, u)
 	case "":
-		p.add(at, uri, "has no scheme: begin it with http://, https:// or file://")
+		p.add(at, uri, "has no scheme: begin it with http://, https://, s3:// or file://")
 	default:
-		p.add(at, uri, "%s is not supported: use http, https or file", strict.Shorten(u.Scheme))
+		p.add(at, uri, "%s is not supported: use http, https, s3 or file", strict.Shorten(u.Scheme))
 	}
 	return len(*p) == before
 }

@@ -64,6 +64,8 @@ const (
 	AttentionCredentialsFailing AttentionReason = "credentials_failing"
 	// Vault, a registry or the load balancer fails, so tasks are not replaced or traffic does not move
 	AttentionDependencyFailing AttentionReason = "dependency_failing"
+	// an image or artifact is gone or refused, so tasks start only on agents that have cached it
+	AttentionSourceGone AttentionReason = "source_gone"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy, or a deploy group, failed

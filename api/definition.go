@@ -36,7 +36,7 @@ type Definition struct {
 	Pulls map[string]Pull `json:"pulls,omitempty"`
 	// Upload is nil if there is nothing to upload, or no destination.
 	Upload *Upload `json:"upload,omitempty"`
-	// Key proves to schedulers that a request is for this task. It is only set for secrets and identity.
+	// Key proves to schedulers that a request is for this task. It is only set for secrets, identity and buckets.
 	Key string `json:"key,omitempty"`
 	// ExecKey authenticates schedulers and the executor to each other, for `perigee exec` and the sandbox browser.
 	ExecKey string `json:"exec_key,omitempty"`
@@ -219,6 +219,8 @@ type Report struct {
 	Startup *StartupTimes `json:"startup,omitempty"`
 	// Artifacts is set with Startup, once the task has its artifacts.
 	Artifacts *ArtifactReport `json:"artifacts,omitempty"`
+	// Copying is set in the updates that an executor sends during a slow copy from its cache.
+	Copying *CacheCopy `json:"copying,omitempty"`
 }
 
 // ReportedOutcome is how a task will end once its sidecars have stopped, and its hooks and uploads are done.

@@ -179,6 +179,15 @@ type RollbackRequest struct {
 	BasedOn *uint64 `json:"based_on,omitempty"`
 }
 
+// RedeployRequest is a request to deploy a job's stored spec with the tags of its images resolved again.
+type RedeployRequest struct {
+	DeployNotes
+	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress, with that deploy's spec
+	// The `intent_revision` of the job that this request is based on; by default, the one when the request arrives. If a
+	// deploy, rollback or removal has been submitted since, the response is 412, and nothing changes.
+	BasedOn *uint64 `json:"based_on,omitempty"`
+}
+
 // BounceRequest is a request to replace all tasks of a service.
 type BounceRequest struct {
 	Incremental bool `json:"incremental,omitempty"` // replace instances one at a time instead of all together

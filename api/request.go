@@ -195,6 +195,9 @@ type Scheduler struct {
 	Schedulers []string `json:"schedulers,omitempty"`
 	// Progress of the event export to Kafka or files; absent when events are not exported.
 	Firehose *Firehose `json:"firehose,omitempty"`
+
+	// The version that created the cluster, if it has recorded that.
+	FirstVersion string `json:"first_version,omitempty"`
 }
 
 // Firehose is the progress of sending all events to the configured destination. Each scheduler reports the leader's

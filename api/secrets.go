@@ -242,6 +242,8 @@ type SecretsRequest struct {
 	Key  string `json:"key"` // from the task's definition
 	// Again means that the task already has its secrets, and only needs a new Vault login.
 	Again bool `json:"again,omitempty"`
+	// SupportsBuckets means that the executor can download s3:// artifacts.
+	SupportsBuckets bool `json:"supports_buckets,omitempty"`
 }
 
 // TaskSecrets is the response to a SecretsRequest.
@@ -250,6 +252,8 @@ type TaskSecrets struct {
 	Vault  *VaultAccess      `json:"vault,omitempty"`  // nil unless the task has secrets in Vault
 	// Logins for the hosts that artifacts come from, each a user and a password, or a token.
 	Logins map[string]string `json:"logins,omitempty"`
+	// BucketsGranted confirms that the task's team may read its s3:// artifacts, also from the agent's cache.
+	BucketsGranted bool `json:"buckets_granted,omitempty"`
 }
 
 // VaultAccess lets an executor log in to Vault, once.

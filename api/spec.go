@@ -201,7 +201,8 @@ type Spec struct {
 
 // Artifact is a file that a task needs.
 type Artifact struct {
-	// Where the file is: `http://`, `https://`, or `file://` with an absolute path on the agent. In a job file,
+	// Where the file is: `http://`, `https://`, `s3://bucket/key` below a prefix that is granted to the team, or
+	// `file://` with an absolute path on the agent. In a job file,
 	// `file://./` and `file://../` are relative to that file, and so work only if the agent is the same machine.
 	URI string `json:"uri" mask:"url"`
 	// SHA-256 of the file, as `sha256sum` prints it. Nothing runs unless it matches. It is required except for

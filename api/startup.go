@@ -50,3 +50,9 @@ type ArtifactReport struct {
 	// True when a PEX file runs pex's bootstrap code at each start, because it was built without --venv or --sh-boot.
 	SlowPEX bool `json:"slow_pex,omitempty"`
 }
+
+// CacheCopy reports that a task is still copying artifacts from its agent's cache, which uses up no timeout.
+type CacheCopy struct {
+	Elapsed Duration `json:"elapsed"` // since the copy began
+	Next    Duration `json:"next"`    // until the next report, unless the copy ends first
+}

@@ -287,10 +287,10 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 			"after[0].timeout: must be more than 0; leave it out for the default (1m)\n" +
 				"after[1].timeout: is 48h: it must be from 100ms to 24h"},
 		// Artifacts.
-		{service, `{"artifacts":[{"uri":"s3://b/k"}]}`,
-			`artifacts[0].uri: s3 is not supported: use http, https or file`},
+		{service, `{"artifacts":[{"uri":"hdfs://b/k"}]}`,
+			`artifacts[0].uri: hdfs is not supported: use http, https, s3 or file`},
 		{service, `{"artifacts":[{"uri":"hello.pex"}]}`,
-			`artifacts[0].uri: has no scheme: begin it with http://, https:// or file://`},
+			`artifacts[0].uri: has no scheme: begin it with http://, https://, s3:// or file://`},
 		{service, `{"artifacts":[{"uri":"file://srv/hello.pex"}]}`,
 			`artifacts[0].uri: names the host "srv": file:// takes an absolute path on the agent, with three slashes, as in file:///opt/app.pex`},
 		{service, `{"artifacts":[{"uri":"file://./hello.pex"}]}`,

@@ -21,6 +21,8 @@ type Images struct {
 	Privileges     string `yaml:"privileges" unset:"none" help:"Capabilities, devices and privileged containers that teams may use, as TEAM=PRIVILEGE, separated by commas. For example ops=NET_ADMIN,ml=/dev/fuse,ci=privileged."`
 	Mirror         string `yaml:"mirror" unset:"none, agents pull from the registries that jobs name" help:"Registry and path into which the scheduler copies each image at deploy time, such as registry.example.com/perigee. See docs/operators/mirror.md."`
 	MirrorLogin    string `yaml:"mirror_login" unset:"none, the scheduler pushes without a login" help:"File with the login that may push to the mirror, in the format of Docker's config.json. Agents never get it. The scheduler reloads it when it changes."`
+
+	InsecureRegistries string `yaml:"insecure_registries" unset:"none, only port 80 and localhost use plain HTTP" help:"Registries that serve plain HTTP, as HOST:PORT, separated by commas. Their images need Docker, with the same insecure-registries, or images.mirror."`
 }
 
 // VolumeRule allows jobs to have a directory of the agent as a volume.
@@ -128,6 +130,16 @@ func (c *checker) checkImages(i Images) {
 	c.require(i.MirrorLogin == "" || i.Mirror != "", "images.mirror_login", "needs images.mirror")
 	c.require(i.MirrorLogin == "" || i.MirrorLogin != i.Logins, "images.mirror_login",
 		"is the same file as images.logins, whose logins agents get: use a file of its own")
+	for _, host := range strict.Split(i.InsecureRegistries) {
+		c.require(isRegistryHost(host), "images.insecure_registries",
+			"has %q: write a registry as in the names of its images, in lower case, such as registry:5000", host)
+		c.require(!strings.HasPrefix(i.Mirror, host+"/"), "images.insecure_registries",
+			"has %s, the registry of images.mirror, which Mesos's own containerizer must be able to read", host)
+	}
+}
+
+func isRegistryHost(text string) bool {
+	return !strings.Contains(text, "/") && isMirrorPrefix(text+"/any")
 }
 
 // maxMirror leaves room for a team in the name of a repository, which may have 255 characters.

@@ -15,6 +15,8 @@ type Jobs struct {
 	Users         string `yaml:"users" unset:"none, every job may run as any user" help:"Unix users of jobs: JOBS=USER, or JOBS=USER+USER, separated by commas. The first entry that matches a job applies, and its first user is the default. {team} and {stage} stand for those of the job. Jobs in images need a numeric ID, or UID:GID. A job's group must be a listed ID or pair too. Jobs without an entry run as defaults.user. For example shop/prod/*=shop+2001, */*/*={team}-{stage}. See docs/operators/teams.md."`
 	Registries    string `yaml:"registries" unset:"none, all are allowed" help:"Registries that images may come from, separated by commas: HOST or HOST/PATH for all jobs, JOBS=HOST/PATH for some. For example registry.example.com, */devel/*=docker.io/library."`
 	ArtifactHosts string `yaml:"artifact_hosts" unset:"none, all are allowed" help:"Hosts that artifacts may come from, written like jobs.registries. *.example.com stands for all subdomains, and file for file:// URIs. For example artifacts.example.com, file/opt/pex."`
+
+	ArtifactBuckets string `yaml:"artifact_buckets" unset:"none, s3:// artifacts are rejected" help:"Prefixes in private buckets that teams may take artifacts from: TEAM=s3://BUCKET/PREFIX, separated by commas. The team * stands for all. Downloads are signed with the endpoint, region and credentials of outputs, which need no outputs.url. For example shop=s3://builds/shop, *=s3://tools. See docs/users/artifacts.md."`
 }
 
 // UserRule ties Unix users to the jobs that match a pattern.

@@ -55,7 +55,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
 		}
 	}
-	if isRepeated := replaced != nil && !result.Changed; !isRepeated {
+	if isRepeated := replaced != nil && !result.Changed; !isRepeated && op.RedeployOf == 0 {
 		result.Warnings = append(result.Warnings, scaleWarnings...)
 	}
 	if interrupts && j.rollout != replaced {

@@ -115,17 +115,23 @@ func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
 		op.scaleSeen = ds.jobByKey[key].snapshotScale()
 		op.scaleSeen.TimedScales-- // the write has not seen the last one
 	}
+	if op.RedeployOf != 0 {
+		if err := ds.checkRedeploy(key, op.RedeployOf); err != nil {
+			return Result{}, err
+		}
+		op.keepsInstances = op.Job.Spec().Instances != nil
+	}
 	next := ds.nextIntent(key, intent.Deploy, by)
 	result, err := ds.putJob(op, admit.Deploy, ds.actor)
 	if err != nil {
 		return Result{}, err
 	}
 	j := ds.jobByKey[key]
-	if op.keepsInstances {
+	if op.keepsInstances && op.RedeployOf == 0 {
 		result.Warnings = append(result.Warnings, key+" "+j.describeKeptInstances())
 	}
 	isRepetition := verdict.SupersededBy != "" || !op.Supersede && ds.isDeployingNewest(j)
-	if result.Changed || !isRepetition {
+	if result.Changed || !isRepetition && op.RedeployOf == 0 {
 		result.Warnings = append(result.Warnings, ds.groupWarnings(key)...)
 		ds.setIntent(key, next)
 	}

@@ -54,7 +54,7 @@ func (r *Run) Copy() *Run {
 		Resolved: slices.Clip(r.Resolved), TimedOut: r.TimedOut, SkipUpstreamWait: r.SkipUpstreamWait,
 		ChildRuns: r.ChildRuns, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt,
 		CountsFor: r.CountsFor, Blocked: r.Blocked,
-		Stayed: r.Stayed, AwaitsSlot: r.AwaitsSlot,
+		Stayed: r.Stayed, AwaitsSlot: r.AwaitsSlot, CopyPause: r.CopyPause,
 	}
 	c.unknownFields = r.unknownFields
 	return c

@@ -807,14 +807,15 @@ type Cluster struct {
 	FrameworkId     string                 `protobuf:"bytes,2,opt,name=framework_id,proto3" json:"framework_id,omitempty"`          // assigned by Mesos, durable before the first launch
 	SequenceThrough uint64                 `protobuf:"varint,3,opt,name=sequence_through,proto3" json:"sequence_through,omitempty"` // sequence numbers up to this one may have been used in IDs
 	CreatedAt       int64                  `protobuf:"varint,4,opt,name=created_at,proto3" json:"created_at,omitempty"`
-	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`            // restores in the state's past, oldest first
-	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`         // restored, and the tasks in Mesos are not fully known yet: nothing is launched
-	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                // random; schedulers authenticate each other with it and derive keys from it
-	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"` // some agents have not reregistered since the master failed over; the leader knows which
-	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                  // absent until a leader has recorded it
-	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`        // each api.AttentionReason that an event has raised, and none has resolved
-	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`              // absent unless most agents have vanished together
-	RemovedJobs     []*RemovedJob          `protobuf:"bytes,150,rep,name=removed_jobs,proto3" json:"removed_jobs,omitempty"`  // the latest ones, oldest first
+	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`             // restores in the state's past, oldest first
+	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`          // restored, and the tasks in Mesos are not fully known yet: nothing is launched
+	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                 // random; schedulers authenticate each other with it and derive keys from it
+	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"`  // some agents have not reregistered since the master failed over; the leader knows which
+	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                   // absent until a leader has recorded it
+	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`         // each api.AttentionReason that an event has raised, and none has resolved
+	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`               // absent unless most agents have vanished together
+	RemovedJobs     []*RemovedJob          `protobuf:"bytes,150,rep,name=removed_jobs,proto3" json:"removed_jobs,omitempty"`   // the latest ones, oldest first
+	FirstVersion    string                 `protobuf:"bytes,190,opt,name=first_version,proto3" json:"first_version,omitempty"` // of the scheduler that created the cluster; empty up to 102349f9
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -931,6 +932,13 @@ func (x *Cluster) GetRemovedJobs() []*RemovedJob {
 		return x.RemovedJobs
 	}
 	return nil
+}
+
+func (x *Cluster) GetFirstVersion() string {
+	if x != nil {
+		return x.FirstVersion
+	}
+	return ""
 }
 
 // Outage is the loss of most agents at once; see package core/outage.
@@ -1155,6 +1163,7 @@ type Job struct {
 	Intent          *Intent                     `protobuf:"bytes,150,opt,name=intent,proto3" json:"intent,omitempty"`                                                                                               // unset if a release without intents has written it
 	RejectedSecrets map[string]*RejectedSecret  `protobuf:"bytes,160,rep,name=rejected_secrets,proto3" json:"rejected_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the names of the secrets
 	SecretWait      string                      `protobuf:"bytes,161,opt,name=secret_wait,proto3" json:"secret_wait,omitempty"`                                                                                     // why a new version of a secret waits for a person; "" if none does
+	Sources         []*SourceCheck              `protobuf:"bytes,180,rep,name=sources,proto3" json:"sources,omitempty"`                                                                                             // of its current deploys, including those of a workflow's tasks
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1490,6 +1499,98 @@ func (x *Job) GetSecretWait() string {
 	return ""
 }
 
+func (x *Job) GetSources() []*SourceCheck {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// SourceCheck is the state of an image or artifact in its store; see package verify/sources.
+type SourceCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"` // hash of its name or URL, which may contain a secret
+	CheckedAt     int64                  `protobuf:"varint,2,opt,name=checked_at,proto3" json:"checked_at,omitempty"`
+	WasReadable   bool                   `protobuf:"varint,3,opt,name=was_readable,proto3" json:"was_readable,omitempty"` // a scheduler has read it at least once
+	Loss          string                 `protobuf:"bytes,4,opt,name=loss,proto3" json:"loss,omitempty"`                  // a sources.Outcome, if it is definitely lost
+	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`            // the same for people
+	LostAt        int64                  `protobuf:"varint,6,opt,name=lost_at,proto3" json:"lost_at,omitempty"`           // when that was noticed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SourceCheck) Reset() {
+	*x = SourceCheck{}
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SourceCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SourceCheck) ProtoMessage() {}
+
+func (x *SourceCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SourceCheck.ProtoReflect.Descriptor instead.
+func (*SourceCheck) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SourceCheck) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *SourceCheck) GetCheckedAt() int64 {
+	if x != nil {
+		return x.CheckedAt
+	}
+	return 0
+}
+
+func (x *SourceCheck) GetWasReadable() bool {
+	if x != nil {
+		return x.WasReadable
+	}
+	return false
+}
+
+func (x *SourceCheck) GetLoss() string {
+	if x != nil {
+		return x.Loss
+	}
+	return ""
+}
+
+func (x *SourceCheck) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *SourceCheck) GetLostAt() int64 {
+	if x != nil {
+		return x.LostAt
+	}
+	return 0
+}
+
 // Intent is the newest deploy, deploy group, rollback or removal that somebody has submitted for a job.
 type Intent struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1511,7 +1612,7 @@ type Intent struct {
 
 func (x *Intent) Reset() {
 	*x = Intent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1624,7 @@ func (x *Intent) String() string {
 func (*Intent) ProtoMessage() {}
 
 func (x *Intent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1637,7 @@ func (x *Intent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intent.ProtoReflect.Descriptor instead.
 func (*Intent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Intent) GetRevision() uint64 {
@@ -1627,7 +1728,7 @@ type RemovedJob struct {
 
 func (x *RemovedJob) Reset() {
 	*x = RemovedJob{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1740,7 @@ func (x *RemovedJob) String() string {
 func (*RemovedJob) ProtoMessage() {}
 
 func (x *RemovedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1753,7 @@ func (x *RemovedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedJob.ProtoReflect.Descriptor instead.
 func (*RemovedJob) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemovedJob) GetKeyHash() uint64 {
@@ -1683,7 +1784,7 @@ type RejectedSecret struct {
 
 func (x *RejectedSecret) Reset() {
 	*x = RejectedSecret{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1796,7 @@ func (x *RejectedSecret) String() string {
 func (*RejectedSecret) ProtoMessage() {}
 
 func (x *RejectedSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1809,7 @@ func (x *RejectedSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedSecret.ProtoReflect.Descriptor instead.
 func (*RejectedSecret) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RejectedSecret) GetVersion() uint32 {
@@ -1756,7 +1857,7 @@ type InstanceNumbers struct {
 
 func (x *InstanceNumbers) Reset() {
 	*x = InstanceNumbers{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1869,7 @@ func (x *InstanceNumbers) String() string {
 func (*InstanceNumbers) ProtoMessage() {}
 
 func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1882,7 @@ func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceNumbers.ProtoReflect.Descriptor instead.
 func (*InstanceNumbers) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InstanceNumbers) GetNumbers() []uint32 {
@@ -1807,7 +1908,7 @@ type Scaling struct {
 
 func (x *Scaling) Reset() {
 	*x = Scaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +1920,7 @@ func (x *Scaling) String() string {
 func (*Scaling) ProtoMessage() {}
 
 func (x *Scaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +1933,7 @@ func (x *Scaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scaling.ProtoReflect.Descriptor instead.
 func (*Scaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Scaling) GetState() DeployState {
@@ -1896,7 +1997,7 @@ type Stopwatch struct {
 
 func (x *Stopwatch) Reset() {
 	*x = Stopwatch{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2009,7 @@ func (x *Stopwatch) String() string {
 func (*Stopwatch) ProtoMessage() {}
 
 func (x *Stopwatch) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2022,7 @@ func (x *Stopwatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stopwatch.ProtoReflect.Descriptor instead.
 func (*Stopwatch) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Stopwatch) GetAt() int64 {
@@ -1959,7 +2060,7 @@ type ScaleSnapshot struct {
 
 func (x *ScaleSnapshot) Reset() {
 	*x = ScaleSnapshot{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2072,7 @@ func (x *ScaleSnapshot) String() string {
 func (*ScaleSnapshot) ProtoMessage() {}
 
 func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2085,7 @@ func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
 func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScaleSnapshot) GetTimedScale() *Timed {
@@ -2029,7 +2130,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2142,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2155,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -2104,7 +2205,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2217,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2230,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -2168,7 +2269,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2281,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2294,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -2251,7 +2352,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2364,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2377,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -2343,7 +2444,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2456,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2469,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Deploy) GetJob() string {
@@ -2559,7 +2660,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2571,7 +2672,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2584,7 +2685,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2678,7 +2779,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2791,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2804,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Rollout) GetJob() string {
@@ -3086,7 +3187,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3199,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3212,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Group) GetId() string {
@@ -3241,7 +3342,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3253,7 +3354,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3266,7 +3367,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -3427,7 +3528,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3439,7 +3540,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3452,7 +3553,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -3516,13 +3617,14 @@ type Run struct {
 	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`   // for a manual run of a cron: the due time that it stands for (Unix seconds)
 	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`           // its reason says why it cannot move to the newest deploy
 	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"` // a child run gave up its pool slot for a backoff, and has yet to get one again
+	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`   // of a workflow or update.before; unset unless a task was slow to copy its artifacts
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3636,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3649,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Run) GetJob() string {
@@ -3851,6 +3953,66 @@ func (x *Run) GetAwaitsSlot() bool {
 	return false
 }
 
+func (x *Run) GetCopyPause() *CopyPause {
+	if x != nil {
+		return x.CopyPause
+	}
+	return nil
+}
+
+// CopyPause is the time that does not count toward a run's timeout, because its tasks copied cached artifacts.
+type CopyPause struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Total         int64                  `protobuf:"varint,1,opt,name=total,proto3" json:"total,omitempty"` // ms; concurrent copies count once
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"` // the end of the time in total, which may be in the future
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyPause) Reset() {
+	*x = CopyPause{}
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyPause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyPause) ProtoMessage() {}
+
+func (x *CopyPause) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyPause.ProtoReflect.Descriptor instead.
+func (*CopyPause) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *CopyPause) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *CopyPause) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 // RunResources are the amounts that a run requests for its main process. It has the spec's for those that are unset.
 type RunResources struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3864,7 +4026,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3876,7 +4038,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3889,7 +4051,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -3932,7 +4094,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3944,7 +4106,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3957,7 +4119,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -3987,7 +4149,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4161,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4174,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -4064,7 +4226,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4238,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4251,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -4180,7 +4342,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4192,7 +4354,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4205,7 +4367,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -4243,7 +4405,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4417,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4430,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Parent) GetJob() string {
@@ -4324,7 +4486,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4498,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4511,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -4420,7 +4582,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4432,7 +4594,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4445,7 +4607,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -4483,7 +4645,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4657,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4670,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Estimate) GetJob() string {
@@ -4654,7 +4816,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4828,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4841,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Task) GetId() string {
@@ -5367,7 +5529,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5379,7 +5541,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5392,7 +5554,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -5433,7 +5595,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5607,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5620,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -5480,7 +5642,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5654,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5667,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -5549,7 +5711,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5561,7 +5723,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5574,7 +5736,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -5633,7 +5795,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5645,7 +5807,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5658,7 +5820,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Event) GetType() string {
@@ -5838,7 +6000,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5850,7 +6012,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5863,7 +6025,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Audit) GetOperation() string {
@@ -5932,7 +6094,7 @@ type TaskWaits struct {
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6106,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6119,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskWaits) GetWasServing() bool {
@@ -6020,7 +6182,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6032,7 +6194,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6045,7 +6207,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -6081,7 +6243,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xf5\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x9c\x04\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -6096,7 +6258,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05trust\x18\t \x01(\v2\x18.perigee.record.v1.TrustR\x05trust\x12\x1c\n" +
 	"\tattention\x18n \x03(\tR\tattention\x121\n" +
 	"\x06outage\x18d \x01(\v2\x19.perigee.record.v1.OutageR\x06outage\x12B\n" +
-	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\"\xa0\x01\n" +
+	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\x12%\n" +
+	"\rfirst_version\x18\xbe\x01 \x01(\tR\rfirst_version\"\xa0\x01\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\"\n" +
 	"\flast_loss_at\x18\x02 \x01(\x03R\flast_loss_at\x12\x16\n" +
@@ -6112,7 +6275,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xf9\x0e\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xb4\x0f\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -6161,14 +6324,24 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fdependency_wait\x18~ \x01(\tR\x0fdependency_wait\x122\n" +
 	"\x06intent\x18\x96\x01 \x01(\v2\x19.perigee.record.v1.IntentR\x06intent\x12X\n" +
 	"\x10rejected_secrets\x18\xa0\x01 \x03(\v2+.perigee.record.v1.Job.RejectedSecretsEntryR\x10rejected_secrets\x12!\n" +
-	"\vsecret_wait\x18\xa1\x01 \x01(\tR\vsecret_wait\x1af\n" +
+	"\vsecret_wait\x18\xa1\x01 \x01(\tR\vsecret_wait\x129\n" +
+	"\asources\x18\xb4\x01 \x03(\v2\x1e.perigee.record.v1.SourceCheckR\asources\x1af\n" +
 	"\x14FailingSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01\x1ae\n" +
 	"\x14RejectedSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
 	"\x05value\x18\x02 \x01(\v2!.perigee.record.v1.RejectedSecretR\x05value:\x028\x01B\x15\n" +
-	"\x13_declared_instances\"\xc3\x02\n" +
+	"\x13_declared_instances\"\xa9\x01\n" +
+	"\vSourceCheck\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1e\n" +
+	"\n" +
+	"checked_at\x18\x02 \x01(\x03R\n" +
+	"checked_at\x12\"\n" +
+	"\fwas_readable\x18\x03 \x01(\bR\fwas_readable\x12\x12\n" +
+	"\x04loss\x18\x04 \x01(\tR\x04loss\x12\x18\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\x12\x18\n" +
+	"\alost_at\x18\x06 \x01(\x03R\alost_at\"\xc3\x02\n" +
 	"\x06Intent\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tsubmitted\x18\x02 \x01(\x04R\tsubmitted\x12\x12\n" +
@@ -6409,7 +6582,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xda\v\n" +
+	"signatures\"\x99\f\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -6463,13 +6636,19 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"counts_for\x186 \x01(\x03R\n" +
 	"counts_for\x12\x16\n" +
 	"\x06stayed\x18Z \x01(\bR\x06stayed\x12 \n" +
-	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x1a=\n" +
+	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x12=\n" +
+	"\n" +
+	"copy_pause\x18\xbe\x01 \x01(\v2\x1c.perigee.record.v1.CopyPauseR\n" +
+	"copy_pause\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
+	"\tCopyPause\x12\x14\n" +
+	"\x05total\x18\x01 \x01(\x03R\x05total\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9c\x01\n" +
 	"\fRunResources\x12\x17\n" +
 	"\x04cpus\x18\x01 \x01(\rH\x00R\x04cpus\x88\x01\x01\x12\x1b\n" +
 	"\x06memory\x18\x02 \x01(\x03H\x01R\x06memory\x88\x01\x01\x12\x17\n" +
@@ -6814,7 +6993,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -6832,136 +7011,140 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Outage)(nil),          // 13: perigee.record.v1.Outage
 	(*Leader)(nil),          // 14: perigee.record.v1.Leader
 	(*Job)(nil),             // 15: perigee.record.v1.Job
-	(*Intent)(nil),          // 16: perigee.record.v1.Intent
-	(*RemovedJob)(nil),      // 17: perigee.record.v1.RemovedJob
-	(*RejectedSecret)(nil),  // 18: perigee.record.v1.RejectedSecret
-	(*InstanceNumbers)(nil), // 19: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 20: perigee.record.v1.Scaling
-	(*Stopwatch)(nil),       // 21: perigee.record.v1.Stopwatch
-	(*ScaleSnapshot)(nil),   // 22: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 23: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 24: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 25: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 26: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 27: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 28: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 29: perigee.record.v1.Rollout
-	(*Group)(nil),           // 30: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 31: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 32: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 33: perigee.record.v1.Run
-	(*RunResources)(nil),    // 34: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 35: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 36: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 37: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 38: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 39: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 40: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 41: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 42: perigee.record.v1.Estimate
-	(*Task)(nil),            // 43: perigee.record.v1.Task
-	(*Retry)(nil),           // 44: perigee.record.v1.Retry
-	(*Timeline)(nil),        // 45: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 46: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 47: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 48: perigee.record.v1.Event
-	(*Audit)(nil),           // 49: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 50: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 51: perigee.record.v1.Probation
-	nil,                     // 52: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 53: perigee.record.v1.Job.RejectedSecretsEntry
-	nil,                     // 54: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 55: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 56: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 57: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 58: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 59: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 60: perigee.record.v1.Group.LinksEntry
-	nil,                     // 61: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 62: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 63: perigee.record.v1.Run.EnvEntry
-	nil,                     // 64: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 65: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 66: perigee.record.v1.Restored
-	(*Trust)(nil),           // 67: perigee.record.v1.Trust
-	(*Results)(nil),         // 68: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 69: perigee.record.v1.ArtifactMethod
+	(*SourceCheck)(nil),     // 16: perigee.record.v1.SourceCheck
+	(*Intent)(nil),          // 17: perigee.record.v1.Intent
+	(*RemovedJob)(nil),      // 18: perigee.record.v1.RemovedJob
+	(*RejectedSecret)(nil),  // 19: perigee.record.v1.RejectedSecret
+	(*InstanceNumbers)(nil), // 20: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 21: perigee.record.v1.Scaling
+	(*Stopwatch)(nil),       // 22: perigee.record.v1.Stopwatch
+	(*ScaleSnapshot)(nil),   // 23: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 24: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 25: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 26: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 27: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 28: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 29: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 30: perigee.record.v1.Rollout
+	(*Group)(nil),           // 31: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 32: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 33: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 34: perigee.record.v1.Run
+	(*CopyPause)(nil),       // 35: perigee.record.v1.CopyPause
+	(*RunResources)(nil),    // 36: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 37: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 38: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 39: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 40: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 41: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 42: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 43: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 44: perigee.record.v1.Estimate
+	(*Task)(nil),            // 45: perigee.record.v1.Task
+	(*Retry)(nil),           // 46: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 47: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 48: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 49: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 50: perigee.record.v1.Event
+	(*Audit)(nil),           // 51: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 52: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 53: perigee.record.v1.Probation
+	nil,                     // 54: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 55: perigee.record.v1.Job.RejectedSecretsEntry
+	nil,                     // 56: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 57: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 58: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 59: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 60: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 61: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 62: perigee.record.v1.Group.LinksEntry
+	nil,                     // 63: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 64: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 65: perigee.record.v1.Run.EnvEntry
+	nil,                     // 66: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 67: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 68: perigee.record.v1.Restored
+	(*Trust)(nil),           // 69: perigee.record.v1.Trust
+	(*Results)(nil),         // 70: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 71: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	11, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	66, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	67, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	68, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	69, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
 	13, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
-	17, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
-	26, // 6: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	25, // 7: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	24, // 8: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	68, // 9: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	23, // 10: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	20, // 11: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	52, // 12: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	16, // 13: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
-	53, // 14: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
-	2,  // 15: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	21, // 16: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	26, // 17: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 18: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 19: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 20: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 21: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	54, // 22: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	55, // 23: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	56, // 24: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	28, // 25: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 26: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 27: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	57, // 28: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	58, // 29: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 30: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	59, // 31: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	22, // 32: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	21, // 33: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 34: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	31, // 35: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	60, // 36: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	61, // 37: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	22, // 38: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 39: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	62, // 40: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	63, // 41: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	34, // 42: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	39, // 43: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	40, // 44: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	35, // 45: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	36, // 46: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 47: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	37, // 48: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	38, // 49: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 50: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	41, // 51: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 52: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 53: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	64, // 54: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	50, // 55: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	46, // 56: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 57: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	69, // 58: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	44, // 59: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	46, // 60: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 61: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	49, // 62: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	34, // 63: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	51, // 64: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	65, // 65: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	19, // 66: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	18, // 67: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	32, // 68: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	18, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
+	27, // 6: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	26, // 7: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	25, // 8: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	70, // 9: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	24, // 10: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	21, // 11: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	54, // 12: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	17, // 13: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
+	55, // 14: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	16, // 15: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
+	2,  // 16: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	22, // 17: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	27, // 18: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 19: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 20: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 21: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 22: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	56, // 23: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	57, // 24: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	58, // 25: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	29, // 26: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 27: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 28: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	59, // 29: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	60, // 30: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 31: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	61, // 32: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	23, // 33: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	22, // 34: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 35: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	32, // 36: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	62, // 37: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	63, // 38: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	23, // 39: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 40: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	64, // 41: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	65, // 42: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	36, // 43: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	41, // 44: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	42, // 45: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	37, // 46: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	35, // 47: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
+	38, // 48: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 49: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	39, // 50: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	40, // 51: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 52: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	43, // 53: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 54: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	8,  // 55: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	66, // 56: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	52, // 57: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	48, // 58: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 59: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	71, // 60: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	46, // 61: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	48, // 62: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 63: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	51, // 64: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	36, // 65: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	53, // 66: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	67, // 67: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	20, // 68: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	19, // 69: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	33, // 70: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -6973,18 +7156,18 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[5].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[12].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[19].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[24].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[33].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[40].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[20].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[26].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[35].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   56,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -175,6 +175,7 @@ func (u *users) adminOp() core.Op {
 		core.ReportAttention{Changes: []core.AttentionChange{{
 			Attention: api.Attention{Job: u.anyTask().GetJob(), Reason: api.AttentionTasksFailing, Message: "sim"}}}},
 		core.ReportRenewals{Changes: []core.RenewalChange{{Task: task, Overdue: true}}}, core.SetTrust{},
+		core.ReportSources{Jobs: []core.JobSources{{Job: u.anyTask().GetJob()}}},
 		core.ReportAPIURLs{Changes: []core.APIURLChange{{Task: task, URLs: []string{"old"}, Lost: "old"}}},
 		core.PermitExec{Task: task, Command: []string{"ls"}},
 		core.SaveRepository{Repository: &record.Repository{Name: "jobs"}}, core.StepDown{})

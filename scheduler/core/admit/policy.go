@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 )
 
 // Policy is the part of the schedulers' configuration that restricts jobs. The zero value allows no volumes, outputs,
@@ -20,6 +21,8 @@ type Policy struct {
 	Users []UserRule
 	// Registries and ArtifactHosts list where jobs may get code. If a list is empty, everything is allowed.
 	Registries, ArtifactHosts []SourceRule
+	// Buckets lists where teams may get s3:// artifacts. If it is empty, nothing is allowed.
+	Buckets s3uri.Grants
 	// Volumes lists the directories of agents that jobs may mount.
 	Volumes []VolumeRule
 	// Containerizers lists those that new deploys may use, the preferred one first; nil for the default.
