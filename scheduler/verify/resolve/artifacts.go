@@ -16,6 +16,9 @@ import (
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/redirect"
+	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/internal/s3err"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/internal/storelogin"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
@@ -32,10 +35,44 @@ const (
 	warningTimeout = 2 * time.Second
 )
 
+// The results of ProbeArtifact. Their texts continue a sentence about the artifact.
 var (
-	errGone      = errors.New("is gone")
-	errStoreDown = errors.New("cannot be checked")
+	ErrArtifactGone       = errors.New("is gone")
+	ErrArtifactDenied     = errors.New("cannot be checked") // agents may have access that schedulers lack
+	ErrArtifactNotGranted = s3uri.ErrNotGranted
+	ErrStoreDown          = errors.New("cannot be checked")
 )
+
+// ProbeArtifact checks, without downloading it, that the team of a program can get an artifact. An error other than
+// those above says nothing about the artifact.
+func (r *Resolver) ProbeArtifact(ctx context.Context, v *engine.View, program *api.Spec, uri string) error {
+	if u, err := url.Parse(uri); err != nil || !isRemote(u) {
+		return errors.New("was not checked: only agents can see it")
+	}
+	if err := r.checkGrant(program, uri); err != nil {
+		return err
+	}
+	return newArtifactChecker(r.Stores).check(ctx, uri, r.ArtifactLogin(v, program, uri))
+}
+
+// ArtifactLogin returns a secret that is equal for programs that get the same result from ProbeArtifact.
+func (r *Resolver) ArtifactLogin(v *engine.View, program *api.Spec, uri string) string {
+	if err := r.checkGrant(program, uri); err != nil {
+		return err.Error() // names the team
+	}
+	if u, err := url.Parse(uri); err == nil && isHTTP(u) {
+		return r.Logins(v, program)[u.Host]
+	}
+	return ""
+}
+
+func (r *Resolver) checkGrant(program *api.Spec, uri string) error {
+	if !s3uri.Is(uri) {
+		return nil
+	}
+	_, err := r.Policy.Buckets.Authorize(api.JobKey(program.Job).Team(), uri)
+	return err
+}
 
 // MissingArtifactWarnings warns of the artifacts of a spec that their stores say they do not have.
 func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) (warnings []string) {
@@ -49,7 +86,7 @@ func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, 
 				continue
 			}
 			seen[a.URI] = true
-			if err := checker.check(ctx, a.URI, r.Logins(v, program)[u.Host]); errors.Is(err, errGone) {
+			if err := checker.check(ctx, a.URI, r.Logins(v, program)[u.Host]); errors.Is(err, ErrArtifactGone) {
 				warnings = append(warnings,
 					fmt.Sprintf("runs will fail, since artifact %s %v", secret.MaskURL(a.URI), err))
 			}
@@ -59,6 +96,8 @@ func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, 
 }
 
 func isHTTP(u *url.URL) bool { return u.Scheme == "http" || u.Scheme == "https" }
+
+func isRemote(u *url.URL) bool { return isHTTP(u) || u.Scheme == s3uri.Scheme }
 
 // artifactChecker checks whether artifacts still exist.
 type artifactChecker struct {
@@ -88,7 +127,7 @@ func (s artifactChecker) findMissing(
 	checks.SetLimit(maxChecks)
 	for i, a := range artifacts {
 		u, err := url.Parse(a.URI)
-		if err != nil || !isHTTP(u) {
+		if err != nil || !isRemote(u) {
 			warnings = append(warnings, fmt.Sprintf("artifact %s of deploy %d was not checked: only agents can see it",
 				secret.MaskURL(a.URI), deploy))
 			continue
@@ -100,7 +139,7 @@ func (s artifactChecker) findMissing(
 	}
 	_ = checks.Wait() // each check has its own error
 	for i, err := range errs {
-		if errors.Is(err, errStoreDown) && !s.needsStores {
+		if errors.Is(err, ErrStoreDown) && !s.needsStores {
 			warnings = append(warnings, outageWarning("artifact "+secret.MaskURL(artifacts[i].URI), err))
 		} else if err != nil {
 			problems = append(problems, api.ProblemField{Location: strict.Index("spec.artifacts", i) + ".uri",
@@ -114,27 +153,37 @@ func (s artifactChecker) findMissing(
 // check returns nil if the store has the artifact, and otherwise an error with its response. Some stores reject HEAD,
 // or need a separate signature for it; then check requests one byte with GET.
 func (s artifactChecker) check(ctx context.Context, uri, login string) error {
-	status, err := s.request(ctx, http.MethodHead, uri, login)
-	if err == nil && (status < 200 || status > 299) && status != http.StatusNotFound && status != http.StatusGone {
-		status, err = s.request(ctx, http.MethodGet, uri, login)
-	}
-	switch {
-	case err != nil:
+	err := s.request(ctx, http.MethodHead, uri, login)
+	if err == nil || errors.Is(err, ErrArtifactGone) || errors.Is(err, ErrStoreDown) {
 		return err
+	}
+	return s.request(ctx, http.MethodGet, uri, login)
+}
+
+// classifyResponse returns what a store's response says about an artifact.
+func classifyResponse(method string, resp *http.Response) error {
+	var kind error
+	switch status := resp.StatusCode; {
 	case status >= 200 && status <= 299, status == http.StatusRequestedRangeNotSatisfiable: // the artifact is empty
 		return nil
 	case status == http.StatusNotFound, status == http.StatusGone:
-		return fmt.Errorf("%w: its store returned %d", errGone, status)
+		kind = ErrArtifactGone
+	case status == http.StatusNotImplemented && method == http.MethodHead:
+		kind = errors.ErrUnsupported
 	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
-		return fmt.Errorf("%w: its store returned %d", errStoreDown, status)
+		kind = ErrStoreDown
+	case status == http.StatusUnauthorized, status == http.StatusForbidden, s3err.Parse(resp).Class == retry.Expired:
+		kind = ErrArtifactDenied
+	default:
+		kind = errors.New("cannot be checked")
 	}
-	return fmt.Errorf("cannot be checked: its store returned %d", status)
+	return fmt.Errorf("%w: its store returned %d", kind, resp.StatusCode)
 }
 
-func (s artifactChecker) request(ctx context.Context, method, uri, login string) (status int, err error) {
+func (s artifactChecker) request(ctx context.Context, method, uri, login string) error {
 	r, err := http.NewRequestWithContext(ctx, method, api.EscapeQuery(uri), nil)
 	if err != nil {
-		return 0, fmt.Errorf("cannot be checked: %w", err)
+		return fmt.Errorf("cannot be checked: %w", err)
 	}
 	r.Header.Set("User-Agent", "perigee")
 	storelogin.Set(r, login) // the client sends it to no other host
@@ -149,12 +198,13 @@ func (s artifactChecker) request(ctx context.Context, method, uri, login string)
 	switch {
 	case err == nil:
 		defer resp.Body.Close()
+		err = classifyResponse(method, resp)
 		_, _ = io.CopyN(io.Discard, resp.Body, 1024) // reuse the connection if the rest is short
-		return resp.StatusCode, nil
+		return err
 	case errors.As(err, &netErr) && netErr.Timeout():
-		return 0, fmt.Errorf("%w: its store did not respond in %s", errStoreDown, checkTimeout)
+		return fmt.Errorf("%w: its store did not respond in %s", ErrStoreDown, checkTimeout)
 	case errors.As(err, &urlErr):
 		err = urlErr.Err // the caller adds the URI
 	}
-	return 0, fmt.Errorf("%w: %w", errStoreDown, err)
+	return fmt.Errorf("%w: %w", ErrStoreDown, err)
 }
