@@ -123,7 +123,10 @@ func checkAllRuns(ctx context.Context, c *client.Client, job string, runs []api.
 		return nil
 	}
 	j, err := c.Job(ctx, job)
-	if err != nil || j.Spec == nil {
+	if isRejection(err) || err == nil && j.Spec == nil {
+		return nil // the request for the runs reports what applies to it
+	}
+	if err != nil {
 		return err
 	}
 	spec := j.Spec.WithDefaults()

@@ -23,8 +23,8 @@ func TestEach_ChecksAllRowsAndCountsEmptyOnes(t *testing.T) {
 		oneRequest := strings.Repeat("1,\n", api.MaxRunsPerCall)
 		expect(3, "rows.csv:5002: parameters.n", oneRequest+"x,\n")
 		expect(3, "rows.csv:5002: resources.cpus", oneRequest+"1,64\n")
-		require.Zero(t, w.job("shop/test/sum").ActiveRuns)
+		require.Zero(t, w.job("shop/test/sum").Tasks)
 		expect(0, "skipped 2 rows without values", "1,\n\"\",\n\n,\n2,\n")
-		require.Equal(t, 2, w.job("shop/test/sum").ActiveRuns)
+		bubble.Eventually(t, "two runs start", func() bool { return w.job("shop/test/sum").Tasks.Running == 2 })
 	})
 }
