@@ -124,7 +124,8 @@ func TestWrite_SaysHowAPEXStartsFaster(t *testing.T) {
 		fmt.Fprintf(info, `{"entry_point": "app:main", "venv": %t}`, isVenv)
 		require.NoError(t, archive.Close())
 		enter(t, map[string]string{"app.pex": pex.String()})
-		_, text, _ := write(t, Options{Source: "app.pex"})
+		spec, text, _ := write(t, Options{Source: "app.pex"})
+		require.Equal(t, new(true), spec.Artifacts[0].Copy, "it is never mounted unasked")
 		require.Equal(t, !isVenv, strings.Contains(text, "--venv --sh-boot"), text)
 	}
 }
