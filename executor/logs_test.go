@@ -53,7 +53,7 @@ func TestLogs_RetentionLimit(t *testing.T) {
 
 func TestLogs_ExecutorSaysThatItDropsOutput(t *testing.T) {
 	t.Parallel()
-	d := definition("rm -r logs; seq 9000")
+	d := definition("rm -r logs .logs; touch .logs; seq 9000")
 	d.Spec.Logs = &api.Logs{Size: 10_000, Keep: 3}
 	r := start(t, d)
 	require.Equal(t, 0, r.exit())
@@ -67,4 +67,35 @@ func TestLogs_ContinueUnderTheirNameAfterLogrotate(t *testing.T) {
 		require.Equal(t, "after\n", r.output(), rotate)
 		require.Equal(t, "before\nafter\n", r.file(".logs/stdout.0")+r.file(".logs/stdout.7"), "as schedulers read it")
 	}
+}
+
+func TestLogs_OutliveTheirDirectories(t *testing.T) {
+	t.Parallel()
+	want := "before\n" + strings.Repeat("y\n", 15_000)
+	for _, clean := range []string{
+		"rm -r logs; mkdir logs", "mv logs old; mkdir logs", "rm -r logs", "rm -r .logs", "rm -r .logs logs",
+		"rm .logs/* logs/*", "rm -r logs; ln -s tmp logs",
+	} {
+		d := definition("set -e; echo before; until test -s logs/stdout; do sleep 0.01; done; " + clean +
+			"; yes | head -15000")
+		d.Spec.Logs = &api.Logs{Size: 10_000, Keep: 9}
+		r := start(t, withHooks(d, api.Hook{Name: "after", Command: "echo hook"}))
+		r.await("FINISHED")
+		whole := ""
+		for segment := r.file(".logs/stdout.0"); segment != ""; {
+			whole += segment
+			segment = r.file(".logs/stdout." + strconv.Itoa(len(whole)))
+		}
+		require.Len(t, whole, len(want), clean)
+		require.Equal(t, want, whole, clean)
+		require.Equal(t, "hook\n", r.file(".logs/after/stdout.0"), clean)
+		require.NoFileExists(t, r.sandbox+"/tmp/stdout", clean)
+	}
+}
+
+func TestLogs_OfAQuietTaskComeBack(t *testing.T) {
+	t.Parallel()
+	r := start(t, definition(`set -e; await() { until test -s $1; do sleep 0.05; done; }
+		echo before; await logs/stdout; rm -r .logs logs; await .logs/stdout.0; mkdir logs; await logs/stdout`))
+	require.Equal(t, "before\n", r.output())
 }

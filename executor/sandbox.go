@@ -103,39 +103,29 @@ var logDirs = []string{"logs", logSegmentDir}
 // openLogs opens the logs of a process. The main process logs directly to the documented directories, and the others to
 // subdirectories.
 func (t *task) openLogs(name string) (*process.Logs, error) {
-	var dirs [2]*os.Root
-	for i, dir := range logDirs {
-		if name != api.MainProcess {
-			dir += "/" + name
-			if err := t.makeUserDir(dir); err != nil {
-				return nil, err
-			}
-		}
-		var err error
-		if dirs[i], err = t.rootOnAgent().OpenRoot(dir); err != nil {
+	rotation := t.definition.Spec.Logs
+	options := process.LogOptions{
+		Sandbox: t.rootOnAgent(), Dir: "logs", Segments: logSegmentDir,
+		Owner: t.user, Size: int64(rotation.Size), Keep: rotation.Keep,
+	}
+	if target, err := options.Sandbox.Readlink(options.Dir); err == nil && filepath.IsLocal(target) {
+		options.Dir = filepath.Clean(target) // an artifact may have such a link
+	}
+	if name != api.MainProcess {
+		options.Dir += "/" + name
+		options.Segments += "/" + name
+	} else {
+		dir, err := options.Sandbox.OpenRoot(options.Dir) // an artifact may have replaced it
+		if err != nil {
 			return nil, fmt.Errorf("open the logs: %w", err)
 		}
+		dir.Close()
 	}
-	rotation := t.definition.Spec.Logs
-	logs, err := process.OpenLogs(process.LogOptions{
-		Dir: dirs[0], Segments: dirs[1], Owner: t.user, Size: int64(rotation.Size), Keep: rotation.Keep,
-	})
+	logs, err := process.OpenLogs(options)
 	if err == nil {
 		t.activeLogs = append(t.activeLogs, logs)
 	}
 	return logs, err
-}
-
-// makeUserDir creates a directory in the sandbox that the task's user owns.
-func (t *task) makeUserDir(dir string) error {
-	err := t.root.Mkdir(dir, 0o755)
-	if err == nil && !t.user.IsCurrent() {
-		err = t.root.Lchown(dir, int(t.user.UID), int(t.user.GID))
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("make %s in the sandbox: %w", dir, err)
-	}
-	return nil
 }
 
 // explainEscape returns an error's message, with the cause if it is about a path that leads out of the sandbox. The

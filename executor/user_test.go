@@ -83,7 +83,7 @@ func TestUser_LinksOfTheTaskLeadLogsNowhere(t *testing.T) {
 	b, err := os.ReadFile(victim)
 	require.NoError(t, err)
 	require.Equal(t, "precious", string(b))
-	require.Equal(t, 1000, len(r.file("mine/stdout")))
+	require.Equal(t, 1000, len(r.file("logs/stdout")))
 }
 
 func TestUser_TaskOpensItsOutputByName(t *testing.T) {

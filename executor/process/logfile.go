@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"log"
 	"os"
+	"path"
+	"sync"
 	"time"
 )
 
@@ -15,41 +17,65 @@ import (
 // full disk neither blocks nor fails a task. A later line in the log reports how much is missing.
 type logFile struct {
 	LogOptions
-	name     string
-	file     io.WriteCloser // nil after a failed rotation
-	identity fs.FileInfo    // of file
-	offset   int64          // position of file in the whole log
-	written  int64          // bytes written to file
+	name string
+
+	mu       sync.Mutex // held by write, close and checkPeriodically
+	dirs     logDirs
+	file     openLog     // nil after a failed rotation
+	identity fs.FileInfo // of file
+	offset   int64       // position of file in the whole log
+	written  int64       // bytes written to file
 	// lineEnded means that file ends with a newline.
 	lineEnded bool
 	segments  *logSegments // nil if files cannot be linked
 	dropped   int64        // bytes lost since the last drop notice
 	lastErr   error
 	tail      logTail
+
+	checker         *time.Timer // calls checkPeriodically; nil after close
+	wasDamaged      bool        // at the last check
+	hasFailedRepair bool
+}
+
+// openLog is an *os.File.
+type openLog interface {
+	io.WriteCloser
+	io.ReaderAt
 }
 
 func openLogFile(o LogOptions, name string) (*logFile, error) {
-	f := &logFile{LogOptions: o, name: name}
-	var err error
-	f.segments, err = openLogSegments(o.Dir, o.Segments)
+	if o.checkDir(path.Dir(o.Dir)) == nil {
+		if dir, err := o.makeDir(o.Dir); err == nil { // otherwise, the files are parked
+			dir.Close()
+		}
+	}
+	dirs, err := o.openDirs()
 	if err != nil {
 		return nil, fmt.Errorf("create log %s: %w", name, err)
 	}
-	if err := f.create(); err != nil {
+	f := &logFile{LogOptions: o, name: name, dirs: dirs, segments: new(logSegments)}
+	if err = f.segments.moveTo(dirs); err == nil {
+		err = f.create()
+	}
+	if err != nil {
 		f.segments.close()
+		dirs.close()
 		return nil, fmt.Errorf("create log %s: %w", name, err)
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.checker = time.AfterFunc(logCheckInterval, f.checkPeriodically)
 	return f, nil
 }
 
 // create creates a new file under the log's name. O_EXCL ensures that it does not follow a link placed
 // by the task's user.
 func (f *logFile) create() error {
-	const flags = os.O_WRONLY | os.O_CREATE | os.O_EXCL | os.O_APPEND
-	file, err := f.Dir.OpenFile(f.name, flags, 0o644)
+	const flags = os.O_RDWR | os.O_CREATE | os.O_EXCL | os.O_APPEND
+	file, err := f.dirs.files.OpenFile(f.name, flags, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		if err = f.Dir.RemoveAll(f.name); err == nil {
-			file, err = f.Dir.OpenFile(f.name, flags, 0o644)
+		if err = f.dirs.files.RemoveAll(f.name); err == nil {
+			file, err = f.dirs.files.OpenFile(f.name, flags, 0o644)
 		}
 	}
 	if err != nil {
@@ -67,7 +93,7 @@ func (f *logFile) create() error {
 	f.offset += f.written
 	f.file, f.written, f.lineEnded = file, 0, false
 	if f.segments != nil {
-		if err := f.segments.add(f.name, f.offset, f.Keep); err != nil {
+		if err := f.segments.add(f.name, f.offset, f.Keep); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			log.Print(err) // without the links, readers identify files by their content
 			f.segments.close()
 			f.segments = nil
@@ -78,11 +104,16 @@ func (f *logFile) create() error {
 
 // write appends b. It rotates the file at the end of a line if possible.
 func (f *logFile) write(b []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.tail.write(b)
 	if len(b) > 0 && f.file != nil {
 		f.followOutsideRotation()
 	}
 	for len(b) > 0 {
+		if f.file == nil {
+			f.repair()
+		}
 		if f.file == nil && !f.try(f.create) {
 			f.dropped += int64(len(b))
 			return
@@ -105,9 +136,12 @@ func (f *logFile) write(b []byte) {
 
 // followOutsideRotation continues the log after another program has deleted, rotated or truncated its file.
 func (f *logFile) followOutsideRotation() {
-	now, err := f.Dir.Lstat(f.name)
+	now, err := f.dirs.files.Lstat(f.name)
 	if err == nil && os.SameFile(now, f.identity) {
 		f.skipTruncated(now.Size())
+		return
+	}
+	if f.hasLostSegment() { // only the open file has the content, which repair saves
 		return
 	}
 	wasReplaced := err == nil && now.Size() == 0 // logrotate leaves an empty file in its place
@@ -128,7 +162,7 @@ func (f *logFile) skipTruncated(size int64) {
 	f.offset += f.written - size
 	f.written = size
 	f.lineEnded = f.lineEnded && size > 0
-	if f.segments == nil {
+	if f.segments == nil || len(f.segments.links) == 0 {
 		return
 	}
 	if err := f.segments.moveNewest(f.name, f.offset); err != nil {
@@ -185,15 +219,16 @@ func (f *logFile) writeDropNotice() {
 }
 
 func stripPath(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
-		return path.Err
+	var at *fs.PathError
+	if errors.As(err, &at) {
+		return at.Err
 	}
 	return err
 }
 
 // rotate renames each file to the next number, replaces the oldest, and creates a new one.
 func (f *logFile) rotate() error {
+	f.repair()
 	f.file.Close()
 	f.file = nil
 	for i := f.Keep - 1; i > 0; i-- {
@@ -205,11 +240,11 @@ func (f *logFile) rotate() error {
 }
 
 func (f *logFile) rename(from, to string) error {
-	err := f.Dir.Rename(from, to)
+	err := f.dirs.files.Rename(from, to)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// A directory may be in the way.
-		if err = f.Dir.RemoveAll(to); err == nil {
-			err = f.Dir.Rename(from, to)
+		if err = f.dirs.files.RemoveAll(to); err == nil {
+			err = f.dirs.files.Rename(from, to)
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -226,7 +261,13 @@ func (f *logFile) rotatedName(i int) string {
 }
 
 func (f *logFile) close() error {
-	if now, err := f.Dir.Lstat(f.name); err == nil && os.SameFile(now, f.identity) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.checker.Stop()
+	f.checker = nil
+	f.repair()
+	defer f.dirs.close()
+	if now, err := f.dirs.files.Lstat(f.name); err == nil && os.SameFile(now, f.identity) {
 		f.skipTruncated(now.Size())
 	}
 	if f.segments != nil {

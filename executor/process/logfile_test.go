@@ -45,7 +45,7 @@ func logOptions(t *testing.T, size int64, keep int) (LogOptions, string) {
 	}
 	require.NoError(t, os.Mkdir(filepath.Join(dir, ".parts"), 0o755))
 	return LogOptions{
-		Dir: open(dir), Segments: open(filepath.Join(dir, ".parts")), Owner: CurrentUser(), Size: size, Keep: keep,
+		Sandbox: open(dir), Dir: ".", Segments: ".parts", Owner: CurrentUser(), Size: size, Keep: keep,
 	}, dir
 }
 

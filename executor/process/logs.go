@@ -16,10 +16,12 @@ type Logs struct {
 
 // LogOptions configure the location and size of logs.
 type LogOptions struct {
-	// Dir may be writable for the task's user: links in it are never followed.
-	Dir *os.Root
-	// Segments receives a stable hard link to each file; see logSegments.
-	Segments *os.Root
+	// Sandbox may be writable for the task's user: links in it are never followed. It must stay open until Close.
+	Sandbox *os.Root
+	// Dir is the directory of the files in Sandbox.
+	Dir string
+	// Segments is the directory that receives a stable hard link to each file; see logSegments.
+	Segments string
 	Owner    User
 	Size     int64 // maximum size of a file in bytes
 	Keep     int   // number of files for each of stdout and stderr, including the current one

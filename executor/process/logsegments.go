@@ -19,17 +19,30 @@ type logSegments struct {
 	times          logTimes // times of the newest file
 }
 
-func openLogSegments(logs, segments *os.Root) (*logSegments, error) {
-	srcDir, err := logs.Open(".")
+// moveTo sets the directories of later links.
+func (s *logSegments) moveTo(dirs logDirs) error {
+	srcDir, err := dirs.files.Open(".")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	dstDir, err := segments.Open(".")
+	dstDir, err := dirs.segments.Open(".")
 	if err != nil {
 		srcDir.Close()
-		return nil, err
+		return err
 	}
-	return &logSegments{dir: segments, srcDir: srcDir, dstDir: dstDir}, nil
+	s.srcDir.Close()
+	s.dstDir.Close()
+	s.dir, s.srcDir, s.dstDir = dirs.segments, srcDir, dstDir
+	return nil
+}
+
+// linkBack gives the file at a position its first name again, unless that is taken.
+func (s *logSegments) linkBack(name string, position int64) error {
+	err := unix.Linkat(int(s.dstDir.Fd()), segmentName(name, position), int(s.srcDir.Fd()), name, 0)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
 }
 
 // add links a new file of the log, and removes the oldest links beyond keep. If linking fails, it
@@ -41,7 +54,9 @@ func (s *logSegments) add(name string, position int64, keep int) error {
 		err = unix.Linkat(int(s.srcDir.Fd()), name, int(s.dstDir.Fd()), link, 0)
 	}
 	if err != nil {
-		s.removeOldest(len(s.links))
+		if !errors.Is(err, fs.ErrNotExist) { // otherwise, logFile.repair closes the gap
+			s.removeOldest(len(s.links))
+		}
 		return fmt.Errorf("link log %s to %s: %w", name, link, err)
 	}
 	if n := len(s.links); n == 0 || s.links[n-1] != link {
