@@ -170,6 +170,7 @@ files:
   /show: |
     grep ^Cap /proc/self/status; ulimit -Hn; readlink /proc/self/ns/net
     for path in /dev/perigee /dev/perigee-executor; do test ! -w $path || echo $path is writable; done
+    ! grep -q . /proc/interrupts || echo /proc/interrupts is readable
 command: sh /show; exec sleep 1000
 after: [{name: last, command: sh /show}]
 ready: {after: 0s}

@@ -73,8 +73,8 @@ func (s *childScript) nestedPID() int {
 var (
 	readOnlyProc = []string{"bus", "fs", "irq", "sys", "sysrq-trigger"}
 	maskedProc   = []string{
-		"acpi", "asound", "kcore", "key-users", "keys", "latency_stats", "sched_debug", "scsi", "timer_list",
-		"timer_stats",
+		"acpi", "asound", "interrupts", "kcore", "key-users", "keys", "latency_stats", "sched_debug", "scsi",
+		"timer_list", "timer_stats",
 	}
 )
 
