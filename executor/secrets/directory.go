@@ -67,10 +67,11 @@ func (s *Secrets) WriteFiles(access Access) (path string, remove func(), err err
 		return "", nil, fmt.Errorf("make a directory for secrets: %w", err)
 	}
 	s.dirs = append(s.dirs, d)
-	files := maps.Clone(s.values)
-	maps.Copy(files, s.caFile())
-	if err := d.write(s.task.Secrets, files); err != nil {
+	if err := d.write(s.task.Secrets, s.files()); err != nil {
 		return "", nil, err // Close removes the directory
+	}
+	if !d.Private && s.stopRestoring == nil {
+		s.stopRestoring = s.startRestoring()
 	}
 	return filepath.Join(tmpfs, d.name), func() {
 		s.mu.Lock()
@@ -80,6 +81,14 @@ func (s *Secrets) WriteFiles(access Access) (path string, remove func(), err err
 			_ = d.remove() // the container's end removes it, too
 		}
 	}, nil
+}
+
+// files returns the content of a complete directory, by name. The caller holds mu.
+func (s *Secrets) files() map[string][]byte {
+	files := maps.Clone(s.values)
+	maps.Copy(files, s.caFile())
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return isVariable(s.task.Secrets, name) })
+	return files
 }
 
 // caFile returns the file that PERIGEE_CA names, if the task has one. It is not among the values, which are masked.
@@ -128,17 +137,26 @@ func newDirectory(access Access, name string) (_ *directory, err error) {
 			return nil, err
 		}
 	}
+	return d, d.create()
+}
+
+// create makes and opens the directory. It never takes over an existing one, which any user may have made.
+func (d *directory) create() error {
 	if err := d.parent.Mkdir(d.name, 0o700); err != nil {
-		return nil, err
+		return err
 	}
-	d.dir, err = d.parent.OpenRoot(d.name)
+	dir, err := d.parent.OpenRoot(d.name)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	if d.dir != nil {
+		d.dir.Close()
+	}
+	d.dir = dir
 	if d.Private {
 		err = d.dir.Chmod(".", 0o755)
 	}
-	return d, errors.Join(err, d.chown(".", d.Owner))
+	return errors.Join(err, d.chown(".", d.Owner))
 }
 
 func (d *directory) chown(name string, owner process.User) error {

@@ -41,7 +41,7 @@ type Task struct {
 	Trust      *leader.Trust
 	// OnWait is called with the reason why the task cannot start yet. subject is "secrets" or "identity".
 	OnWait func(subject, reason string)
-	// OnExpiry is called when the task should be replaced, because a variable or a token cannot be renewed.
+	// OnExpiry is called when the task should be replaced, because a variable, token or file cannot be renewed.
 	OnExpiry func(reason string)
 	// OnBlocked is called when expiring variables cannot be read again, which delays OnExpiry, and with nil once they can.
 	OnBlocked func(variables string, err error)
@@ -66,6 +66,8 @@ type Secrets struct {
 	old    map[string][][]byte // values that were replaced, which processes may still have
 	masks  *strings.Replacer   // nil until it is needed
 	dirs   []*directory
+
+	stopRestoring func() // nil unless a directory is in the agent's tmpfs
 }
 
 // permanentError is an error that a retry cannot fix.
@@ -302,6 +304,9 @@ func isVariable(specs map[string]api.Secret, name string) bool {
 func (s *Secrets) Close() {
 	if s == nil {
 		return
+	}
+	if s.stopRestoring != nil {
+		s.stopRestoring()
 	}
 	if s.identity != nil {
 		s.identity.close()
