@@ -36,12 +36,16 @@ type Config struct {
 	LaunchTimeout time.Duration
 	// Lifetime is how long an executor accepts further tasks.
 	Lifetime time.Duration
+	// AgentIP is the address that the agent was started with, or "".
+	AgentIP string
 	// Environment has the variables for tasks that come from the agent and the scheduler.
 	Environment map[string]string
 }
 
 // defaultCacheSize equals the default of the scheduler's executor.cache_size.
 const defaultCacheSize = 10 << 30
+
+const defaultFetchTimeout = 30 * time.Minute
 
 // ReadConfig parses the environment variables and reports all errors together.
 func ReadConfig(getenv func(string) string, environ []string) (Config, error) {
@@ -66,9 +70,10 @@ func ReadConfig(getenv func(string) string, environ []string) (Config, error) {
 		CacheDir:          getenv("PERIGEE_CACHE"),
 		ContainerCacheDir: getenv("PERIGEE_CACHE_AT"),
 		ProgramDigest:     getenv("PERIGEE_PROGRAM"),
+		AgentIP:           getenv(agentIPVariable),
 		CacheSize:         defaultCacheSize,
 		FetchIdle:         duration("PERIGEE_FETCH_IDLE", 30*time.Second),
-		FetchTotal:        duration("PERIGEE_FETCH_TIMEOUT", 30*time.Minute),
+		FetchTotal:        duration("PERIGEE_FETCH_TIMEOUT", defaultFetchTimeout),
 
 		Environment:   inheritedEnv(environ),
 		LaunchTimeout: duration("PERIGEE_LAUNCH_TIMEOUT", time.Minute),

@@ -13,9 +13,13 @@ import (
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+// agentIPVariable is how Mesos tells its command tasks the address to advertise.
+const agentIPVariable = "LIBPROCESS_IP"
+
 // inheritedEnv returns the variables of the executor's own environment that tasks get: the program path,
 // language and time zone. They may all be missing, because Mesos passes only those in the agent's
-// --executor_environment_variables. Tasks get no other variables of Mesos or the agent.
+// --executor_environment_variables. Of Mesos's own variables, tasks get only agentIPVariable: programs that are built
+// on Mesos would take the others for their own settings.
 func inheritedEnv(environ []string) map[string]string {
 	env := map[string]string{}
 	for _, v := range environ {
@@ -59,7 +63,12 @@ func commonEnvironment(sandbox string, user process.User, configured map[string]
 // environment returns the environment of the task's processes, sorted by name. The job's variables override the common
 // ones, and Perigee's override both. secretsDir is the directory of secret files, or "" if there are none.
 func (t *task) environment(common map[string]string, secretsDir string) []string {
-	env := maps.Clone(common)
+	env := map[string]string{}
+	canBindAgentIP := t.definition.Spec.NetworkMode() == api.NetworkHost
+	if t.config.AgentIP != "" && canBindAgentIP {
+		env[agentIPVariable] = t.config.AgentIP
+	}
+	maps.Copy(env, common)
 	maps.Copy(env, t.definition.Spec.Env)
 	maps.Copy(env, t.secrets.Variables())
 	for _, name := range t.definition.Spec.Identity.ConflictingVariables() {

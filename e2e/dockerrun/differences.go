@@ -159,7 +159,7 @@ func allowsAdditions(m mismatch) bool {
 	case m.is("file /tmp/kept"):
 		return m.Spec.ReadOnlyRoot && strings.Replace(m.here, " writable", "", 1) == m.docker
 	}
-	return m.adds("env PERIGEE_*", "env PARAM_EXIT", "env MESOS_SANDBOX", "env SSL_CERT_FILE",
+	return m.adds("env PERIGEE_*", "env PARAM_EXIT", "env MESOS_SANDBOX", "env SSL_CERT_FILE", "env LIBPROCESS_IP",
 		"file /mnt", "file /mnt/mesos", "file "+sandbox+"*", "listing "+sandbox+"/*",
 		"file /etc/ssl", "file /etc/ssl/certs", "file /etc/ssl/certs/ca-certificates.crt")
 }

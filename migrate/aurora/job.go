@@ -65,6 +65,7 @@ func (a *Job) translate(team, stage string) *migrate.Job {
 	t.reportMissingChecksums()
 	t.reportTemplates()
 	t.ReportSecrets(nil)
+	t.ReportMesosVariables()
 	if t.Spec.Kind == api.KindCron && a.file == "" {
 		t.ReportActiveSchedule("run `aurora cron deschedule " + from + "`")
 	}

@@ -137,6 +137,7 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 	b.checkFields(v, schema)
 	translate(b, v)
 	b.ReportSecrets(b.origins)
+	b.ReportMesosVariables()
 	migrate.Put(&b.Spec.Labels, IDLabel, id)
 	if len(b.Spec.Ports) > 0 {
 		b.AddNote(migrate.Changed, "Mesos-DNS",
@@ -153,6 +154,7 @@ func (im *importer) addStep(v value, scheduler string, name value, translate fun
 	s := &step{builder: im.newBuilder(scheduler, name.text()), scheduler: scheduler}
 	translate(s, v)
 	s.ReportSecrets(s.origins)
+	s.ReportMesosVariables()
 	s.ReportRepeats(len(s.schedules)+len(s.parentNames) > 0)
 	if im.isLive && len(s.schedules) > 0 {
 		s.ReportActiveSchedule("disable it in " + scheduler)

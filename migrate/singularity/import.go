@@ -142,6 +142,7 @@ func reportRuns(j *migrate.Job, r *Request, d *Deploy) {
 // reportRisks asks about whatever can expose a secret, repeat a command, run another image or lose files.
 func reportRisks(j *migrate.Job, d *Deploy) {
 	j.ReportSecrets(nil)
+	j.ReportMesosVariables()
 	if kind := j.Spec.Kind; kind == api.KindBatch || kind == api.KindCron {
 		j.ReportRepeats(kind == api.KindCron)
 	}
