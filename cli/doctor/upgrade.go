@@ -17,8 +17,6 @@ type conflict struct {
 // conflicts are the cases in which jobs behave differently than in release 38c3ddc9, while jobs of later releases may
 // rely on the difference.
 var conflicts = []conflict{
-	{"artifacts above a quarter of resources.disk are mounted; " +
-		"unlike in 102349f9, smaller ones count toward it; set copy to choose", diskDecidesArtifacts},
 	{"templates fill in $(NAME) from env or secrets", func(s *api.Spec, _ *config.Server) bool {
 		return fillsOwnVariables(s)
 	}},
@@ -35,9 +33,29 @@ var conflicts = []conflict{
 	}},
 }
 
-// checkUpgrade names the jobs that conflicts affect. It does not warn, since nothing is wrong with a job that was
+// checkUpgrade names the jobs that a change of Perigee's behavior may affect.
+func (d *doctor) checkUpgrade(ctx context.Context) []Finding {
+	found := checkCopies(d.specs)
+	if len(d.specs) > 0 && d.mayBeUpgraded(ctx) {
+		found = append(found, d.listConflicts()...)
+	}
+	return found
+}
+
+// mayBeUpgraded reports whether release 38c3ddc9, which did not record its version, may have created the cluster.
+func (d *doctor) mayBeUpgraded(ctx context.Context) bool {
+	client, err := d.peerClient()
+	if err != nil {
+		return true
+	}
+	defer client.CloseIdleConnections()
+	var scheduler api.Scheduler
+	return d.getJSON(ctx, client, "/v1/scheduler", &scheduler) != nil || scheduler.FirstVersion == ""
+}
+
+// listConflicts names the jobs that conflicts affect. It does not warn, since nothing is wrong with a job that was
 // written for a later release.
-func (d *doctor) checkUpgrade(context.Context) (found []Finding) {
+func (d *doctor) listConflicts() (found []Finding) {
 	const prefix = "unlike in release 38c3ddc9, "
 	for _, c := range slices.Concat(conflicts, imageConflicts) {
 		var jobs []string
@@ -57,12 +75,6 @@ func (d *doctor) checkUpgrade(context.Context) (found []Finding) {
 		found = append(found, passed(prefix+"only access.exec blocks exec, not the ACLs and flags of agents: all jobs"))
 	}
 	return found
-}
-
-func diskDecidesArtifacts(s *api.Spec, _ *config.Server) bool {
-	isCached := slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return a.SHA256 != "" })
-	hasChosen := slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return a.Copy != nil })
-	return isCached && !hasChosen && s.Needs().Disk > 0
 }
 
 func isProduction(s *api.Spec, c *config.Server) bool {

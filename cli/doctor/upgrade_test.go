@@ -15,11 +15,19 @@ import (
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/store/journal/file"
+	"github.com/perigee-sched/perigee/scheduler/store/journal/journaltest"
 )
 
-func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
-	t.Parallel()
+// reportOnJobs returns the report on a cluster with jobs that upgrades affect. existing is nil for a new cluster.
+func reportOnJobs(t *testing.T, existing *record.Cluster) string {
 	p := newInstallation(t, startMesos(t, devcluster.Options{}))
+	if existing != nil {
+		j, err := file.Open(p.dir+"/journal", file.Options{})
+		require.NoError(t, err)
+		journaltest.PutRecord(t, j, record.KeyCluster, existing)
+	}
 	p.settings["API_LISTEN"] = testport.Address(t)
 	p.settings["MESOS_ROLE"] = "perigee"
 	settings, err := p.configuration()
@@ -51,11 +59,22 @@ func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
 			require.NoError(t, err)
 		}, time.Minute, 20*time.Millisecond)
 	}
-	report := p.report()
+	return p.report()
+}
+
+func TestUpgrade_OnANewClusterWarnsOnlyOfCopies(t *testing.T) {
+	t.Parallel()
+	report := reportOnJobs(t, nil)
+	require.NotContains(t, report, "38c3ddc9")
+	require.Regexp(t, "(?m)^warning upgrade: copies .* limit: a/devel/sized → set copy", report)
+}
+
+func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
+	t.Parallel()
+	report := reportOnJobs(t, &record.Cluster{Incarnation: "abcd"})
 	for _, end := range []string{
 		"from env or secrets: a/devel/file, a/devel/variable", "before its deadline: a/devel/db, a/prod/db",
 		"while they are stopped: a/devel/db", "the labels: a/prod/db", "Mesos-DNS .*: all services", "exec.*: all jobs",
-		"set copy to choose: a/devel/sized",
 	} {
 		require.Regexp(t, "(?m)^ok upgrade: .*"+end+"$", report)
 	}

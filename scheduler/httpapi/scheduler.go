@@ -119,7 +119,7 @@ func (s schedulerHandlers) localStatus() api.Scheduler {
 	out := api.Scheduler{
 		Address: status.Address, Version: s.Version, Cluster: s.Cluster, Role: api.RoleStandby,
 		Leader: status.Leader, Index: v.Index, Epoch: v.Epoch, NotWritable: status.Stalled,
-		SlowMaster: v.Observed.Flow.SlowReason(),
+		SlowMaster: v.Observed.Flow.SlowReason(), FirstVersion: v.Cluster().GetFirstVersion(),
 	}
 	if status.Leads {
 		out.Role, out.UsableFeatures = api.RoleLeader, v.Observed.Features

@@ -1,0 +1,33 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// checkCopies warns of jobs whose disk limit may have been sized for mounted artifacts. Only executors know the size of
+// an unpacked artifact, and nobody knows what a task will write, so it names each job that has not chosen.
+func checkCopies(specs []*api.Spec) []Finding {
+	var jobs []string
+	for _, spec := range specs {
+		if anyProgram(diskDecidesArtifacts)(spec, nil) {
+			jobs = append(jobs, spec.Job)
+		}
+	}
+	if len(jobs) == 0 {
+		return nil
+	}
+	const advice = "set copy: true on their artifacts, and leave room for them in resources.disk; " +
+		"or mount them with copy: false. See docs/users/artifacts.md#mounted-or-copied"
+	return []Finding{warning(advice,
+		"copies of artifacts may take up to a quarter of resources.disk, and push these jobs over that limit: %s",
+		strings.Join(jobs, ", "))}
+}
+
+func diskDecidesArtifacts(s *api.Spec) bool {
+	isCached := slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return a.SHA256 != "" })
+	hasChosen := slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return a.Copy != nil })
+	return isCached && !hasChosen && s.Needs().Disk > 0
+}
