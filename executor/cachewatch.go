@@ -29,9 +29,8 @@ const (
 	pexRootDamaged = "files were deleted from PEX_ROOT, so imports may fail until the task is restarted: " + cleanerAdvice
 )
 
-// runWatchingCache runs the task's processes. It fails a task whose mounted artifacts lose files, since its results
-// would be wrong, and its replacement downloads them again. For PEX_ROOT it only warns: the task may have deleted
-// these files itself.
+// runWatchingCache runs the task's processes. If mounted artifacts lose files, it fails a run, whose results would be
+// wrong. An instance asks for a replacement instead, since a cleaner may hit all of a service's agents at once.
 func (t *task) runWatchingCache(ctx context.Context) outcome {
 	if len(t.definition.Spec.Artifacts) == 0 {
 		return t.runLimited(ctx)
@@ -39,10 +38,15 @@ func (t *task) runWatchingCache(ctx context.Context) outcome {
 	ctx, fail := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	if t.overlay != nil {
-		watcher.Go(func() { fail(t.watchTrees(ctx)) })
+		watcher.Go(func() { t.watchTrees(ctx, fail) })
 	}
 	hasWarned := false
-	watcher.Go(func() { hasWarned = t.watchPEXRoot(ctx) })
+	watcher.Go(func() {
+		hasWarned = t.watchPEXRoot(ctx)
+		if hasWarned && t.isInstance() {
+			t.replaceIfCleaned(ctx)
+		}
+	})
 	o := t.runLimited(ctx)
 	fail(nil)
 	watcher.Wait()
@@ -57,14 +61,14 @@ func (t *task) runWatchingCache(ctx context.Context) outcome {
 	if t.pex.root != nil && t.pex.root.HasLostFiles() {
 		o.message += "; " + pexRootDamaged
 		if !hasWarned && o.state == agent.Finished { // a failure's message quotes the task's own last line
-			t.warnOfPEXRoot()
+			t.warn(pexRootDamaged)
 		}
 	}
 	return o
 }
 
-// watchTrees returns an *abortError once a mounted artifact is damaged, or nil when ctx is done.
-func (t *task) watchTrees(ctx context.Context) error {
+// watchTrees returns once it has handled damage to a mounted artifact, or ctx is done.
+func (t *task) watchTrees(ctx context.Context, fail context.CancelCauseFunc) {
 	var lastFullCheck time.Time
 	for retry.Sleep(ctx, cacheCheckInterval) == nil {
 		check := (*artifact.Tree).Check
@@ -72,11 +76,18 @@ func (t *task) watchTrees(ctx context.Context) error {
 			lastFullCheck = time.Now()
 			check = (*artifact.Tree).CheckFully
 		}
-		if err := t.checkTrees(check); err != nil {
-			return &abortError{message: damageMessage(err)}
+		err := t.checkTrees(check)
+		if err == nil {
+			continue
 		}
+		if t.isInstance() {
+			t.warn(damageMessage(err))
+			t.requestReplacement(damageMessage(err))
+		} else {
+			fail(&abortError{message: damageMessage(err)})
+		}
+		return
 	}
-	return nil
 }
 
 // watchPEXRoot warns and returns true once PEX_ROOT has lost files, or returns false when ctx is done.
@@ -95,7 +106,7 @@ func (t *task) watchPEXRoot(ctx context.Context) bool {
 			return false
 		}
 		if t.pex.root.HasLostFiles() {
-			t.warnOfPEXRoot()
+			t.warn(pexRootDamaged)
 			return true
 		}
 		if time.Since(lastMarked) > fullCacheCheckInterval {
@@ -105,8 +116,20 @@ func (t *task) watchPEXRoot(ctx context.Context) bool {
 	}
 }
 
-func (t *task) warnOfPEXRoot() {
-	fmt.Fprintf(t.logs.Stderr(), "\n[perigee-executor: %s]\n", pexRootDamaged)
+// replaceIfCleaned requests a replacement once it is clear that the task has not damaged its PEX_ROOT itself, as each
+// replacement would.
+func (t *task) replaceIfCleaned(ctx context.Context) {
+	for !t.pex.root.WasCleaned() {
+		if retry.Sleep(ctx, cacheCheckInterval) != nil {
+			return
+		}
+	}
+	t.requestReplacement(pexRootDamaged)
+}
+
+// warn writes to the task's stderr.
+func (t *task) warn(message string) {
+	fmt.Fprintf(t.logs.Stderr(), "\n[perigee-executor: %s]\n", message)
 }
 
 // checkTrees returns an error if one of the task's open trees is certainly damaged.

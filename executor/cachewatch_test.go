@@ -42,14 +42,24 @@ func TestCleanedCache_IsReportedForRunningServices(t *testing.T) {
 	a, _ := largeArchive(t, nil)
 	cache := publicTempDir(t)
 	mounted := start(t, asNobodyWith(definition(pause), a), withCache(cache))
+	d := asNobodyWith(definition(pause), a)
+	d.Run = "run-1"
+	mountedRun := start(t, d, withCache(cache))
 	a.Copy = nil
 	start(t, asNobodyWith(definition("touch $PEX_ROOT/module.py"), a), withCache(cache)).output()
 	pex := start(t, asNobodyWith(definition(pause), a), withCache(cache))
 	mounted.awaitPause()
+	mountedRun.awaitPause()
 	pex.awaitPause()
 	mustRun(t, "find", cache, "-type", "f", "-delete")
 
-	require.Contains(t, mounted.await("FAILED").Message, "exclude executor.cache_dir from cleaners, or set copy: true")
+	const advice = "exclude executor.cache_dir from cleaners, or set copy: true"
+	require.Contains(t, mountedRun.await("FAILED").Message, advice)
+	asksForReplacement := func(s status) bool { return s.State == "TASK_RUNNING" && s.report.Expires != "" }
+	require.Contains(t, mounted.awaitMatch("a request", asksForReplacement).report.Expires, advice)
+	mounted.agent.kill("task-1", -1)
+	mounted.await("KILLED")
+	pex.awaitMatch("a request", asksForReplacement)
 	const warning = "files were deleted from PEX_ROOT"
 	pex.eventually("a warning", func() bool { return strings.Contains(pex.file("logs/stderr"), warning) })
 	pex.resume()
@@ -108,7 +118,7 @@ func TestFullCache_PEXUnpacksIntoTheSandbox(t *testing.T) {
 func TestCache_IsSharedWithExecutorsOf102349f9(t *testing.T) {
 	testtier.Require(t, testtier.All) // needs the Git history
 	t.Parallel()
-	a, _ := largeArchive(t, nil)
+	a, server := largeArchive(t, nil)
 	source := publicTempDir(t)
 	released := filepath.Join(source, "perigee-executor")
 	mustRun(t, "git", "-C", "..", "archive", "-o", source+"/source.tar", "102349f9")
@@ -132,4 +142,9 @@ func TestCache_IsSharedWithExecutorsOf102349f9(t *testing.T) {
 		evict()
 		require.NoDirExists(t, trees[0])
 	}
+
+	cache := withCache(publicTempDir(t))
+	start(t, asNobodyWith(definition(countFiles), a), cache, option{program: released}).output()
+	server.Close()
+	require.Equal(t, "100\n", start(t, asNobodyWith(definition(countFiles), a), cache).output())
 }

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -91,4 +92,20 @@ func TestLeftovers_ExecutorLeavesTheSandboxWhenItStarts(t *testing.T) {
 	r.agent.kill("task-1", -1)
 	require.Equal(t, 0, r.exit())
 	r.await("KILLED")
+}
+
+func TestLeftovers_OfAStoppedInstanceAreRemovedWhileItHasCPUs(t *testing.T) {
+	t.Parallel()
+	files := map[string]string{}
+	for i := range 600 { // with these names, enough for a parallel removal
+		files[fmt.Sprintf("lib/%d/%0200d", i/100, i)] = ""
+	}
+	archive := tarball(t, files)
+	a := api.Artifact{URI: serve(t, content(archive)).URL + "/lib.tar.gz", SHA256: digest(archive)}
+	r := start(t, withArtifact("exec sleep 1000", a))
+	r.await("RUNNING")
+	r.agent.kill("task-1", -1)
+	require.Equal(t, 0, r.exit())
+	require.Regexp(t, "(?s)removed the artifacts.*TASK_KILLED", r.stderr.String())
+	require.NoDirExists(t, r.sandbox+"/lib")
 }

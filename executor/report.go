@@ -60,6 +60,25 @@ func (t *task) reportPortProblem(problem string) {
 	}
 }
 
+// requestReplacement asks the scheduler to replace an instance within its service's availability. A run only shows the
+// reason. Schedulers of all releases understand this.
+func (t *task) requestReplacement(reason string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.terminal || t.stopping {
+		return
+	}
+	log.Printf("another task should replace this one: %s", reason)
+	t.replaceReason = reason
+	t.lastReport.Expires = reason
+	t.sendLocked(t.lastStatus, t.lastReport)
+}
+
+// isInstance reports whether the task is an instance of a service.
+func (t *task) isInstance() bool {
+	return t.definition.Run == "" && t.oneOffVolume(api.OneOffExec) == nil
+}
+
 // handleListing handles a framework message that lists or unlists the task, and reports whether it was one.
 func (t *task) handleListing(data []byte) bool {
 	if t.definition == nil {
@@ -118,6 +137,9 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 		r.SecretsProblem = strings.Join(t.blockedSecrets, "; ")
 		r.AnswersPings = t.definition.Run == ""
+		if t.isInstance() { // the scheduler may have dropped the first request as stale
+			r.Expires = t.replaceReason
+		}
 	}
 	var err error
 	s.Data, err = json.Marshal(r)

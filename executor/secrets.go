@@ -45,7 +45,7 @@ func (t *task) fetchSecrets(ctx context.Context) error {
 			waited = true
 			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, api.CredentialWaitPrefix+subject+": "+reason)
 		},
-		OnExpiry:  t.reportExpiry,
+		OnExpiry:  t.requestReplacement,
 		OnBlocked: t.reportBlockedSecrets,
 	})
 	if err != nil {
@@ -112,17 +112,6 @@ func (t *task) discardSecrets() {
 	if t.secrets != nil {
 		log.SetOutput(os.Stderr)
 		t.secrets.Zero()
-	}
-}
-
-// reportExpiry requests a replacement for this task.
-func (t *task) reportExpiry(reason string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.terminal && !t.stopping {
-		log.Printf("another task should replace this one: %s", reason)
-		t.lastReport.Expires = reason
-		t.sendLocked(t.lastStatus, t.lastReport)
 	}
 }
 

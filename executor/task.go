@@ -58,6 +58,7 @@ type task struct {
 	outcome     *earlyOutcome // nil until it is known
 
 	blockedSecrets []string // see reportBlockedSecrets
+	replaceReason  string   // see requestReplacement
 
 	memoryUsage, reportedMemory memoryUsage // now, and in the last update
 
@@ -91,16 +92,17 @@ type task struct {
 	removals      sync.WaitGroup // of guests' containers
 	removalFailed atomic.Bool    // a container could not be removed
 
-	cache       *artifact.Cache    // may be nil
-	cacheErr    error              // why it is
-	programCopy sync.WaitGroup     // waits for cacheProgram
-	program     string             // path of the agent's copy of this program, or ""
-	manifest    *artifact.Manifest // nil unless artifacts are copied
-	trees       artifact.Layers    // of its artifacts, while it needs them
-	treeCheck   sync.Mutex         // serializes checkTrees
-	overlay     *artifactOverlay   // nil unless artifacts are mounted
-	overlayWork string             // see rootfs.SandboxOverlay; "" if there is none
-	startedAt   time.Time          // start of the main process
+	cache         *artifact.Cache    // may be nil
+	cacheErr      error              // why it is
+	programCopy   sync.WaitGroup     // waits for cacheProgram
+	program       string             // path of the agent's copy of this program, or ""
+	manifest      *artifact.Manifest // nil unless artifacts are copied
+	copiesRemoved chan struct{}      // see startRemovingCopies; nil until then
+	trees         artifact.Layers    // of its artifacts, while it needs them
+	treeCheck     sync.Mutex         // serializes checkTrees
+	overlay       *artifactOverlay   // nil unless artifacts are mounted
+	overlayWork   string             // see rootfs.SandboxOverlay; "" if there is none
+	startedAt     time.Time          // start of the main process
 
 	artifactReport *api.ArtifactReport // set by provision; nil without artifacts
 }
@@ -151,6 +153,7 @@ func (t *task) run() {
 	r.KeepsLimit = r.Lingers && (t.limit == nil || t.limit.IsReadOnly())
 	o.addExitTo(&r)
 	t.addUploadResult(&r, &o)
+	t.removeCopiesEarly(o)
 	t.programCopy.Wait() // the last update includes its result
 	t.reportStatus(agent.Status{State: o.state, Message: o.message, Reason: o.reason}, r)
 	t.resumeUpload()
@@ -185,12 +188,8 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	if err := t.fetchSecrets(ctx); err != nil { // may wait, which does not count toward the task's timeout
 		return t.errorOutcome(ctx, err)
 	}
-	if limit := t.definition.Spec.Timeout.Std(); limit > 0 {
-		timeoutErr := &abortError{message: fmt.Sprintf("timed out after %s", api.Duration(limit))}
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, limit, timeoutErr)
-		defer cancel()
-	}
+	ctx, cancel := t.withTimeout(ctx)
+	defer cancel()
 	t.beginPart(api.StartupFetch)
 	if err := t.provision(ctx); err != nil {
 		return t.errorOutcome(ctx, err)

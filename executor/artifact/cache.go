@@ -123,11 +123,11 @@ func (c *Cache) copyCached(ctx context.Context, e entry, file *os.File) (bool, e
 		return false, err
 	}
 	defer lock.Close()
-	return c.copyVerified(e, file)
+	return c.copyVerified(ctx, e, file)
 }
 
 // copyVerified copies the cached file if it exists, has the right checksum, and the reader has fetched it before.
-func (c *Cache) copyVerified(e entry, file *os.File) (bool, error) {
+func (c *Cache) copyVerified(ctx context.Context, e entry, file *os.File) (bool, error) {
 	if _, err := os.Lstat(filepath.Join(c.dir, e.markerName())); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
@@ -141,6 +141,7 @@ func (c *Cache) copyVerified(e entry, file *os.File) (bool, error) {
 		return false, &cacheError{err}
 	}
 	defer cached.Close()
+	defer BeginCopy(ctx)()
 	actual, err := cloneHashed(file, cached)
 	if err != nil {
 		return false, err
@@ -190,7 +191,7 @@ func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(con
 	}
 	defer lock.Close()
 	// Another executor may have fetched it while this one waited for the lock.
-	if found, err := c.copyVerified(e, file); found || err != nil {
+	if found, err := c.copyVerified(ctx, e, file); found || err != nil {
 		return err
 	}
 	return c.withRoom(e.digest, func() error { return c.add(ctx, e, file, fetch) })
@@ -215,6 +216,7 @@ func (c *Cache) add(ctx context.Context, e entry, file *os.File, fetch func(cont
 	if _, err := partial.Seek(0, io.SeekStart); err != nil {
 		return &cacheError{err}
 	}
+	defer BeginCopy(ctx)()
 	actual, err := cloneHashed(file, partial)
 	if err == nil && actual != e.digest {
 		return &cacheError{fmt.Errorf("%s changed while it was copied", e.digest)}

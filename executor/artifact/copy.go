@@ -73,6 +73,7 @@ func (t *Tree) copyTo(ctx context.Context, sandbox Sandbox) (isReflink bool, err
 
 // run copies a directory of the tree, in parallel.
 func (c *treeCopy) run(ctx context.Context, sandbox Sandbox, dir string) error {
+	defer BeginCopy(ctx)()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	c.batches = make(chan fileBatch, maxQueuedBatches)

@@ -3,6 +3,7 @@ package artifact
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -78,17 +79,29 @@ func (m *Manifest) isUnchanged(dir int, name string, f fingerprint) bool {
 	return false
 }
 
+// shard is one of count disjoint parts of a manifest.
+type shard struct{ index, count int }
+
+// shardStride is how many consecutive files, mostly of one directory, are in the same shard.
+const shardStride = 256
+
+func (s shard) has(position int) bool { return position/shardStride%s.count == s.index }
+
 // eachUnchanged calls visit for the files that the task has not moved, replaced or modified, with their open directory.
-func (m *Manifest) eachUnchanged(visit func(dir int, name string)) error {
+func (m *Manifest) eachUnchanged(s shard, visit func(dir int, name string)) error {
 	list := bufio.NewReader(io.MultiReader(io.NewSectionReader(m.list, 0, math.MaxInt64), bytes.NewReader(m.pending)))
 	var dir *os.File // nil if the task has removed it
 	defer func() { dir.Close() }()
-	for dirName := ""; ; {
+	dirName := ""
+	for position := 0; ; position++ {
 		name, f, err := readFingerprint(list)
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("read artifact manifest: %w", err)
+		}
+		if !s.has(position) {
+			continue
 		}
 		if path.Dir(name) != dirName {
 			dirName = path.Dir(name)
@@ -105,7 +118,7 @@ func (m *Manifest) eachUnchanged(visit func(dir int, name string)) error {
 func (m *Manifest) Unchanged() (func(name string) bool, error) {
 	var hashes []uint64
 	seed := maphash.MakeSeed()
-	err := m.eachUnchanged(func(_ int, name string) { hashes = append(hashes, maphash.String(seed, name)) })
+	err := m.eachUnchanged(shard{count: 1}, func(_ int, name string) { hashes = append(hashes, maphash.String(seed, name)) })
 	slices.Sort(hashes)
 	return func(name string) bool {
 		_, found := slices.BinarySearch(hashes, maphash.String(seed, name))
@@ -113,13 +126,33 @@ func (m *Manifest) Unchanged() (func(name string) bool, error) {
 	}, err
 }
 
+// Deleting a file may wait for the disk, so large manifests are removed in parallel.
+const (
+	maxRemovers         = 8
+	listBytesPerRemover = 64 << 10 // about 1,000 files
+)
+
 // Remove deletes all files that are unchanged since they were placed, and directories that become empty.
 // It then closes the list.
 func (m *Manifest) Remove() error {
 	defer m.list.Close()
+	list, err := m.list.Stat()
+	if err != nil {
+		return err
+	}
+	errs := make([]error, min(list.Size()/listBytesPerRemover+1, maxRemovers))
+	var removers sync.WaitGroup
+	for i := range errs {
+		removers.Go(func() { errs[i] = m.removeShard(shard{i, len(errs)}) })
+	}
+	removers.Wait()
+	return cmp.Or(errs...)
+}
+
+func (m *Manifest) removeShard(s shard) error {
 	var firstErr error
 	lastDir := "."
-	readErr := m.eachUnchanged(func(dir int, name string) {
+	readErr := m.eachUnchanged(s, func(dir int, name string) {
 		if path.Dir(name) != lastDir {
 			m.removeEmptyDirs(lastDir)
 			lastDir = path.Dir(name)

@@ -32,7 +32,7 @@ import (
 //
 // No ID is used twice. So whatever is deleted, a download neither waits for the users of an earlier tree, nor writes
 // into it. Executors of 102349f9 have trees without an ID, with the same lock and sizes, so each version can evict
-// the other's.
+// the other's. See also adoptTree.
 //
 // The files belong to the user, since an overlay shows their owner. But only root can enter trees.
 const (
@@ -110,6 +110,9 @@ func (c *Cache) openTree(ctx context.Context, key string, fill fillFunc) (*Tree,
 	if tree != nil {
 		return tree, nil
 	}
+	if tree = c.adoptTree(ctx, key); tree != nil {
+		return tree, nil
+	}
 	err = c.withRoom(key, func() (err error) {
 		tree, err = c.createTree(ctx, key, fill)
 		return err
@@ -162,13 +165,19 @@ func (t *Tree) load() (err error) {
 	if err != nil {
 		return err
 	}
-	isOfThisBoot := t.Boot != "" && t.Boot == process.BootID()
-	if !isOfThisBoot && !exists(t.path(syncedFile)) {
+	if t.mayHaveLostWrites() {
 		t.discard()
-		return errors.New("the machine has restarted before it was synced")
+		return errUnsynced
 	}
 	t.loadInventory()
 	return t.Check()
+}
+
+var errUnsynced = errors.New("the machine has restarted before it was synced")
+
+func (t *Tree) mayHaveLostWrites() bool {
+	isOfThisBoot := t.Boot != "" && t.Boot == process.BootID()
+	return !isOfThisBoot && !exists(t.path(syncedFile))
 }
 
 // createTree adds a tree to the cache. The caller has locked the key.

@@ -41,6 +41,9 @@ type unpacker struct {
 
 // unpack unpacks an archive into dir. For a zip file, r must be an *os.File.
 func (w *writer) unpack(ctx context.Context, format string, r io.Reader, dir string) error {
+	if isTasksCopy := w.Manifest != nil; isTasksCopy { // its archive is on the agent by now
+		defer BeginCopy(ctx)()
+	}
 	u := &unpacker{writer: w, dir: dir, remaining: MaxSize}
 	_, err := w.enter(dir)
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"syscall"
 
 	"github.com/perigee-sched/perigee/executor/cachedir"
 )
@@ -64,6 +65,12 @@ func (r *Root) HasLostFiles() bool {
 		log.Printf("check PEX_ROOT: %v", err)
 	}
 	return err == nil && difference == cachedir.Incomplete && !r.WasEmpty()
+}
+
+// WasCleaned reports whether deletions have reached beyond the PEX_ROOT, where its tasks do not write.
+func (r *Root) WasCleaned() bool {
+	var stat syscall.Stat_t
+	return syscall.Fstat(int(r.lock.Fd()), &stat) == nil && stat.Nlink == 0
 }
 
 // updateInventory adds new files to the inventory, unless others were deleted meanwhile.

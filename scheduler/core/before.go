@@ -202,6 +202,7 @@ func (ro *rollouts) checkBeforeDeadline(r *rollout) {
 		attempt := limit + cl.spec.Timeout.Millis() + shutdownGrace(cl.spec)
 		limit, verb = attempt+retries*(cl.restart.Max.Millis()+attempt), "end"
 	}
+	limit += run.rec.CopyPause.GetTotal()
 	if due := ro.awaitsProgressSince(run.job, r.rec.ProgressAt) + limit; due > ro.now {
 		ro.touchAt(r.job, due)
 		return

@@ -120,6 +120,9 @@ func (m *master) recordUpdate(t *task, u *Update) {
 			m.recordProcesses(t, r)
 		}
 		m.recordStartup(t, r)
+		if r.Copying != nil {
+			m.recordCopying(t, u)
+		}
 		rec.TrustDigest = r.TrustDigest
 		rec.AnswersPings = r.AnswersPings
 		m.recordPong(t, r.Pong)
@@ -163,8 +166,8 @@ func (m *master) recordSandbox(t *task, dir string) {
 	rec.SandboxRoot, rec.Sandbox = m.placer.InternSandboxRoot(rec.Agent, root), strings.Clone(own)
 }
 
-// replaceExpiring replaces an instance whose executor reports that its credentials expire soon. The new task starts
-// first, as after a restart by a user. Runs are not replaced, but show the reason.
+// replaceExpiring replaces an instance whose executor reports expiring credentials or a damaged cache. That takes the
+// path of a restart by a user, within the disruption budget. Runs are not replaced, but show the reason.
 func (m *master) replaceExpiring(t *task, reason string) {
 	if t.run != nil && t.rec.State == taskRunning {
 		m.editTask(t).Message = reason

@@ -18,7 +18,7 @@ func (fs *workflows) deadline(w *run) int64 {
 	case w.rec.TimedOut:
 		return fs.countsFrom(w.rec.TimedOutAt) + max(limit, minHandlerTime)
 	default:
-		return fs.countsFrom(w.rec.StartedAt) + limit
+		return fs.countsFrom(w.rec.StartedAt) + limit + w.rec.CopyPause.GetTotal()
 	}
 }
 
@@ -65,7 +65,7 @@ func (s *state) noteChildEnd(t *task, u *Update) {
 // hasSucceededInTime reports whether only the updates of a workflow's tasks were late, once all of them have ended.
 func (r *run) hasSucceededInTime() bool {
 	f := r.workflow
-	deadline := r.rec.StartedAt + f.graph.Spec.Timeout.Millis()
+	deadline := r.rec.StartedAt + f.graph.Spec.Timeout.Millis() + r.rec.CopyPause.GetTotal()
 	hasEndedInTime := f.lastEndAt != 0 && f.lastEndAt < deadline
 	isMark := func(t *record.ResolvedTask) bool { return t.State == runSucceeded && t.Run == "" }
 	return hasEndedInTime && !r.rec.Cancel && !slices.ContainsFunc(r.rec.Resolved, isMark) && f.failureReason() == ""
