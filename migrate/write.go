@@ -92,7 +92,7 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 			trees[i].Fields = slices.Insert(trees[i].Fields, 1,
 				strict.Field{Name: "extends", Value: &strict.Node{Kind: strict.String, Text: templateFile}})
 		}
-		j.File = uniqueFileName(j, files)
+		j.File = uniqueFileName(j, jobs[len(jobs)-1].Rank, files)
 		files[j.File] = config.RenderTree(trees[i])
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -115,10 +115,11 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 }
 
 // uniqueFileName returns an unused name for a job's file: a/b-c/d and a-b/c/d would otherwise collide.
-func uniqueFileName(j *Job, taken map[string]string) string {
+func uniqueFileName(j *Job, maxRank int, taken map[string]string) string {
 	name := strings.ReplaceAll(j.Spec.Job, "/", "-")
 	if j.Rank > 0 {
-		name = fmt.Sprintf("%02d-%s", j.Rank, name)
+		digits := max(2, len(strconv.Itoa(maxRank))) // files are deployed in the order of their names
+		name = fmt.Sprintf("%0*d-%s", digits, j.Rank, name)
 	}
 	path := name + ".yaml"
 	for n := 2; taken[path] != ""; n++ {
@@ -129,6 +130,15 @@ func uniqueFileName(j *Job, taken map[string]string) string {
 
 // checksumField is the job file field with the URL of an artifact's checksum.
 const checksumField = "sha256_from"
+
+// checksumURL returns the URL of the file with an artifact's checksum. It keeps the query, which may have a token.
+func checksumURL(uri string) string {
+	pathEnd := strings.IndexAny(uri, "?#")
+	if pathEnd < 0 {
+		pathEnd = len(uri)
+	}
+	return uri[:pathEnd] + ".sha256" + uri[pathEnd:]
+}
 
 // jobTree returns the fields of a job file.
 func jobTree(j *Job) (*strict.Node, error) {
@@ -171,7 +181,7 @@ func simplify(tree *strict.Node, spec *api.Spec) {
 		for i, a := range spec.Artifacts {
 			if a.SHA256 == "" && !strings.HasPrefix(a.URI, "file:") {
 				artifacts.Items[i].Fields = append(artifacts.Items[i].Fields, strict.Field{
-					Name: checksumField, Value: &strict.Node{Kind: strict.String, Text: a.URI + ".sha256"},
+					Name: checksumField, Value: &strict.Node{Kind: strict.String, Text: checksumURL(a.URI)},
 				})
 			}
 		}

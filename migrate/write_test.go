@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,4 +85,26 @@ func TestWrite_OneJob(t *testing.T) {
 	report, err := os.ReadFile(filepath.Join(dir, reportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(report), "1 job. 0 need attention")
+}
+
+func TestWrite_NamesSortByRank(t *testing.T) {
+	t.Parallel()
+	var jobs []*Job
+	for _, rank := range []int{2, 11, 100} {
+		jobs = append(jobs, &Job{Rank: rank, Spec: &api.Spec{Job: fmt.Sprint("a/b/c", rank), Kind: api.KindBatch}})
+	}
+	_, err := Write(t.TempDir(), "the old one", jobs)
+	require.NoError(t, err)
+	require.IsIncreasing(t, []string{jobs[0].File, jobs[1].File, jobs[2].File})
+}
+
+func TestWrite_PutsTheChecksumSuffixBeforeTheQuery(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	spec := &api.Spec{Job: "a/b/c", Artifacts: []api.Artifact{{URI: "https://example.com/a.tgz?ref=main"}}}
+	_, err := Write(dir, "the old one", []*Job{{Spec: spec}})
+	require.NoError(t, err)
+	text, err := os.ReadFile(filepath.Join(dir, "a-b-c.yaml"))
+	require.NoError(t, err)
+	require.Contains(t, string(text), "https://example.com/a.tgz.sha256?ref=main")
 }
