@@ -69,8 +69,10 @@ func (b *builder) addArtifact(a api.Artifact, from value) {
 		return
 	case scheme == "http", scheme == "https":
 		b.note(migrate.Decide, from, "needs a checksum: publish it at `sha256_from`, or write `sha256` instead")
+	case scheme == "s3":
+		b.note(migrate.Decide, from, "needs a grant in `jobs.artifact_buckets`, and a checksum at `sha256_from`")
 	case scheme != "file":
-		b.note(migrate.Missing, from, "Perigee fetches only http, https and file: change the `uri`")
+		b.note(migrate.Missing, from, "Perigee fetches only http, https, s3 and file: change the `uri`")
 	}
 	b.Spec.Artifacts = append(b.Spec.Artifacts, a)
 }

@@ -29,7 +29,7 @@ func (t *translation) setArtifacts() {
 	for i, u := range t.URIs {
 		t.addURI(fmt.Sprintf("uris[%d]", i), u)
 	}
-	for _, e := range t.Executor.External {
+	for _, e := range t.Executor.downloads() {
 		a := api.Artifact{URI: e.URL, Name: cmp.Or(e.File, e.Name)}
 		extract := strings.HasSuffix(a.FileName(), ".tar.gz") // Singularity's executor knows no other format
 		if a.Archive() && (!extract || e.folder() != ".") {

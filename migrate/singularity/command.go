@@ -75,7 +75,7 @@ func (t *translation) setExecutorCommand() {
 	case t.Container.isDocker():
 		s.Command = line
 		t.AddNote(migrate.Decide, "executorData.cmd", "needs a shell, so it replaces the image's entrypoint")
-	case t.CustomExecutor != "" && len(e.External)+len(e.Embedded) > 0:
+	case t.CustomExecutor != "" && len(e.downloads())+len(e.Embedded) > 0:
 		s.Command = enterApp + withExec(line)
 	default:
 		s.Command = line

@@ -5,10 +5,12 @@ import (
 	"encoding/base64"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -20,6 +22,7 @@ type executorData struct {
 	Grace     int64              `json:"sigKillProcessesAfterMillis"`
 	OpenFiles int                `json:"maxOpenFiles"`
 	External  []executorArtifact `json:"externalArtifacts"`
+	S3        []executorArtifact `json:"s3Artifacts"`
 	Embedded  []executorArtifact `json:"embeddedArtifacts"`
 }
 
@@ -28,7 +31,18 @@ type executorArtifact struct {
 	File    string `json:"filename"`
 	Folder  string `json:"targetFolderRelativeToTask"`
 	URL     string `json:"url"`
+	Bucket  string `json:"s3Bucket"`
+	Key     string `json:"s3ObjectKey"`
 	Content string `json:"content"` // base64
+}
+
+// downloads returns the artifacts that are not embedded, each with a URL.
+func (e *executorData) downloads() []executorArtifact {
+	all := slices.Clone(e.S3)
+	for i, a := range all {
+		all[i].URL = s3uri.Object{Bucket: a.Bucket, Key: a.Key}.String()
+	}
+	return append(all, e.External...)
 }
 
 // folder returns the artifact's directory in the sandbox. Singularity ignores an absolute one.

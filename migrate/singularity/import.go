@@ -169,6 +169,7 @@ func reportPrerequisites(j *migrate.Job) {
 	need(slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return !strings.HasPrefix(a.URI, "file:") }),
 		"artifacts",
 		"they had no checksum: have the build put the output of `sha256sum FILE` beside each, as FILE.sha256")
+	need(s.UsesBuckets(), "buckets", "an operator must grant the artifacts' prefixes in `jobs.artifact_buckets`")
 	for _, v := range s.Volumes {
 		need(v.Host != "", "volumes", "an operator must allow "+v.Host+" in `images.volumes`")
 	}

@@ -74,6 +74,7 @@ func TestDeploySchema_EachField(t *testing.T) {
 		{"volumes", "containerInfo.volumes", `[{"hostPath": "/a", "containerPath": "/a"}]`},
 		{"^uris", "uris[].uri", `"https://example.com/a.zip"`}, {"executorData", "command", `""`},
 		{"external", "executorData.externalArtifacts[].filename", `"a"`},
+		{"s3Artifacts", "executorData.s3Artifacts[].filename", `"a"`},
 		{"embedded", "executorData.embeddedArtifacts[].filename", `"a"`},
 		{"^health", "healthcheckUri", `"/"`}, {"^healthcheck[.]", "healthcheck.uri", `"/"`},
 		{"StepWait", "deployInstanceCountPerStep", "1"},
