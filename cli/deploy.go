@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -154,7 +153,7 @@ func groupTooLarge(subject string, jobs int, advice string) error {
 // deployTogether deploys all jobs with one request.
 func (d *submission) deployTogether(ctx context.Context, a *app) error {
 	c, m, f, jobs := d.client, d.manifest, d.flags, d.manifest.Jobs
-	if err := readChecksums(ctx, jobs); err != nil {
+	if err := a.readChecksums(ctx, jobs); err != nil {
 		return err
 	}
 	if err := checkProjects(ctx, a.output, c, jobs, f.keepsOtherProjects); err != nil {
@@ -278,16 +277,6 @@ func selectJobs(jobs []config.Job, names []string) ([]config.Job, error) {
 
 // isNamed reports whether name is the full name of a job or its last part.
 func isNamed(job, name string) bool { return job == name || strings.HasSuffix(job, "/"+name) }
-
-// readChecksums fills in the checksums that job files refer to.
-func readChecksums(ctx context.Context, jobs []config.Job) error {
-	for i := range jobs {
-		if err := config.Resolve(ctx, http.DefaultClient, &jobs[i]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // followStarted waits until the deploy that a write has started ends, unless the user does not want to wait.
 func followStarted(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, f waitFlags) error {

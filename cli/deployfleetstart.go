@@ -32,7 +32,7 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 	if err := outlastFailover(ctx, func() error { return s.readGroups(ctx, c) }); err != nil {
 		return nil, err
 	}
-	if err := readChecksums(ctx, m.Jobs); err != nil {
+	if err := a.readChecksums(ctx, m.Jobs); err != nil {
 		return nil, err
 	}
 	if err := checkProjects(ctx, a.output, c, m.Jobs, false); err != nil {

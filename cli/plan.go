@@ -36,7 +36,7 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 			if err != nil {
 				return err
 			}
-			if err := readChecksums(cmd.Context(), m.Jobs); err != nil {
+			if err := a.readChecksums(cmd.Context(), m.Jobs); err != nil {
 				return err
 			}
 			pools, err := planPools(cmd.Context(), c, m.Pools)

@@ -33,7 +33,7 @@ an array of specs, as the HTTP API takes them.`,
 			}
 			jobs := m.Jobs
 			if checksums {
-				if err := readChecksums(cmd.Context(), jobs); err != nil {
+				if err := a.readChecksums(cmd.Context(), jobs); err != nil {
 					return err
 				}
 			}

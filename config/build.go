@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/nearest"
+	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
@@ -314,7 +315,7 @@ func (b *builder) extractChecksum(sum Checksum, a *strict.Node, at *fieldPath) *
 	if urlNode == nil {
 		b.reported[from.At] = true
 	} else if problem := checkChecksumURL(urlNode.Text); problem != "" {
-		b.fail(from.At, path.String(), "%q %s", strict.Shorten(urlNode.Text), problem)
+		b.fail(from.At, path.String(), "%q %s", strict.Shorten(secret.MaskURL(urlNode.Text)), problem)
 	} else {
 		p := b.problem(strict.Problem{Path: path.String(), At: from.At})
 		p.Context = b.trail.chain(from.At.File)

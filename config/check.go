@@ -75,7 +75,7 @@ func (s *Server) validate() []Problem {
 		c.require(err == nil, "stages.production", "%q is not a stage: write them as prod,production", stage)
 	}
 	c.checkImages(s.Images)
-	c.checkOutputs(s.Outputs)
+	c.checkOutputs(s.Outputs, s.Jobs.ArtifactBuckets != "")
 	c.checkSignatures(s.Signatures)
 	c.checkJobs(s.Jobs)
 	c.checkVault(s.Secrets.Vault)
@@ -178,12 +178,16 @@ func (c *checker) checkFirehose(f Firehose) {
 	c.checkRange("firehose.keep", f.Keep, 0, 1_000_000)
 }
 
-func (c *checker) checkOutputs(o Outputs) {
+func (c *checker) checkOutputs(o Outputs, signsArtifacts bool) {
 	base, isS3, err := o.Store()
 	c.require(err == nil, "outputs.url", "%v", err)
-	c.require(err != nil || base != nil || !isS3, "outputs.endpoint",
+	isHTTP := base != nil && !isS3
+	c.require(!isHTTP || !signsArtifacts, "jobs.artifact_buckets",
+		"needs the S3 credentials of outputs, but outputs.url is an HTTP server: use a bucket for outputs, too")
+	usesS3 := isS3 || signsArtifacts
+	c.require(!usesS3 || o.endpointURL() != nil, "outputs.endpoint",
 		"%q is not the URL of an S3 service: write it as https://minio.example.com:9000", o.Endpoint)
-	c.checkOutputCredentials(o, isS3)
+	c.checkOutputCredentials(o, usesS3)
 	c.checkEnum("outputs.addressing", o.Addressing, "host", "path", "")
 	c.require(o.Timeout.Std() >= time.Second && o.Timeout.Std() <= 24*time.Hour, "outputs.timeout",
 		"is %s: it must be from 1s to 24h", o.Timeout)

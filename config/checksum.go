@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 )
 
 // Checksum is a checksum that must still be read from a URL, as given by sha256_from.
@@ -23,7 +25,7 @@ type Checksum struct {
 	// Artifact is the index in the artifacts of the spec, or of the workflow task Task.
 	Artifact int
 	Task     string
-	// URL of a file with the checksum: http, https, or file with an absolute path.
+	// URL of a file with the checksum: http, https, s3, or file with an absolute path.
 	URL      string
 	location Problem // position of sha256_from
 }
@@ -59,32 +61,42 @@ func checkChecksumURL(text string) (problem string) {
 	case err != nil || len(text) > 2048:
 		return "is not a URL"
 	case u.Scheme == "file" && (u.Host == "" || u.Host == "localhost") && path.IsAbs(u.Path):
-	case (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "":
+	case isWebURL(u):
+	case u.Scheme == s3uri.Scheme:
+		if _, err := s3uri.Parse(text); err != nil {
+			return err.Error()
+		}
 	default:
-		return "is not a URL for a checksum: write it as https://host/path, or file:// and a path"
+		return "is not a URL for a checksum: write it as https://host/path, s3://bucket/key, or file:// and a path"
 	}
 	return ""
+}
+
+func isWebURL(u *url.URL) bool {
+	return (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != ""
 }
 
 // Resolve reads the checksums that j's file refers to and adds them to the spec. Each file may have 64
 // KiB, take 10 s, and hold the output of sha256sum or the bare 64 digits. If any cannot be read, Resolve
 // returns an *Error that lists them and leaves j unchanged.
 func Resolve(ctx context.Context, client *http.Client, j *Job) error {
+	return ResolveWith(ctx, j, func(r api.ChecksumRequest) (string, error) { return ReadChecksum(ctx, client, r) })
+}
+
+// ResolveWith is Resolve with another way to read each checksum.
+func ResolveWith(ctx context.Context, j *Job, read func(api.ChecksumRequest) (string, error)) (err error) {
 	sums := make([]string, len(j.Checksums))
 	var problems []Problem
 	for i, c := range j.Checksums {
-		a := c.target(&j.Spec)
-		text, err := readChecksum(ctx, client, c.URL)
-		if err == nil {
-			sums[i], err = findChecksum(text, a.URI)
-		}
+		published := api.Artifact{URI: c.target(&j.Spec).URI} // without its name in the sandbox
+		sums[i], err = read(api.ChecksumRequest{From: c.URL, File: published.FileName()})
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
 			p := c.location
 			p.jobs = []string{j.Spec.Job}
-			p.Message, p.err = fmt.Sprintf("%s: %v", c.URL, err), err
+			p.Message, p.err = fmt.Sprintf("%s: %v", secret.MaskURL(c.URL), err), err
 			problems = append(problems, p)
 		}
 		if len(problems) == strict.MaxProblems {
@@ -101,7 +113,19 @@ func Resolve(ctx context.Context, client *http.Client, j *Job) error {
 	return nil
 }
 
-func readChecksum(ctx context.Context, client *http.Client, rawURL string) (string, error) {
+// ReadChecksum reads one checksum, also from a file of this machine. Errors continue a sentence about the URL.
+func ReadChecksum(ctx context.Context, client *http.Client, r api.ChecksumRequest) (string, error) {
+	if problem := checkChecksumURL(r.From); problem != "" {
+		return "", errors.New(problem)
+	}
+	text, err := readChecksumFile(ctx, client, r.From)
+	if err != nil {
+		return "", err
+	}
+	return findChecksum(text, r.File)
+}
+
+func readChecksumFile(ctx context.Context, client *http.Client, rawURL string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, checksumTimeout, fmt.Errorf("no response within %s", checksumTimeout))
 	defer cancel()
 	u, err := url.Parse(rawURL)
@@ -167,13 +191,8 @@ var (
 	checksumTag  = lazyregexp.New(`^SHA256 \((.+)\) = ([0-9a-fA-F]{64})$`)
 )
 
-// findChecksum returns the checksum of the artifact at uri: from the line with its file name, or else the
-// only one in text.
-func findChecksum(text, uri string) (string, error) {
-	name := uri
-	if u, err := url.Parse(uri); err == nil {
-		name = path.Base(u.Path)
-	}
+// findChecksum returns the checksum of a file: from the line with its name, or else the only one in text.
+func findChecksum(text, name string) (string, error) {
 	var only string
 	n := 0
 	for line := range strings.Lines(text) {

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 )
 
 // Outputs configures where files of ended tasks are uploaded to.
 type Outputs struct {
 	URL         string       `yaml:"url" unset:"none, jobs with outputs are rejected" help:"Where agents upload the outputs of tasks: s3://bucket or s3://bucket/prefix for S3 and compatible stores; https://host/path for an HTTP server that takes PUT. See docs/users/outputs.md."`
-	Credentials string       `yaml:"credentials" unset:"none" help:"File with the credentials for outputs.url: for S3 like ~/.aws/credentials, for an HTTP server with its headers, such as Authorization: Bearer …. The scheduler reloads it when it changes. Agents get presigned URLs for S3, but an HTTP server's headers as they are."`
+	Credentials string       `yaml:"credentials" unset:"none" help:"File with the credentials for outputs.url and jobs.artifact_buckets: for S3 like ~/.aws/credentials, for an HTTP server with its headers, such as Authorization: Bearer …. The scheduler reloads it when it changes. Agents get presigned URLs for S3, but an HTTP server's headers as they are."`
 	AWSChain    bool         `yaml:"aws_chain" default:"false" help:"Whether S3 credentials come from the standard AWS sources instead of outputs.credentials: environment, web identity, shared files, container role, instance role."`
 	AWSProfile  string       `yaml:"aws_profile" unset:"AWS_PROFILE, or default" help:"Profile in the shared AWS files, for outputs.aws_chain. It overrides keys in the environment."`
 	Endpoint    string       `yaml:"endpoint" unset:"that of AWS in the region" help:"URL of the S3 service: https://minio.example.com:9000. Schedulers and agents must reach it."`
@@ -23,8 +23,6 @@ type Outputs struct {
 	Timeout     api.Duration `yaml:"timeout" default:"10m" help:"How long the upload of one task may take. Until it ends, the task keeps its resources."`
 	Size        api.Bytes    `yaml:"size" default:"20GiB" help:"How many bytes one task may upload. Files beyond that are left out, and its message says so."`
 }
-
-var bucketName = lazyregexp.New(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 
 // Store returns the base URL of uploaded objects, and whether it is an S3 bucket. It returns nil if no store is
 // configured.
@@ -47,24 +45,41 @@ func (o Outputs) Store() (base *url.URL, isS3 bool, err error) {
 	default:
 		return nil, false, fmt.Errorf("%q is not a store: write it as s3://bucket/prefix or https://host/path", o.URL)
 	}
-	if !bucketName().MatchString(u.Host) {
+	if !s3uri.IsBucket(u.Host) {
 		return nil, true, fmt.Errorf("%q does not name a bucket: write it as s3://bucket/prefix", o.URL)
 	}
-	base = &url.URL{Scheme: "https", Host: "s3." + o.Region + ".amazonaws.com"}
-	if o.Endpoint != "" {
-		if base, err = url.Parse(o.Endpoint); err != nil || base.Scheme != "http" && base.Scheme != "https" ||
-			base.Host == "" || strings.Trim(base.Path, "/")+base.RawQuery != "" {
-			return nil, true, nil // reported as a problem of outputs.endpoint
-		}
-	}
-	// AWS's wildcard certificate covers one label, so a bucket with dots cannot be in the host name.
-	preferHost := strings.HasSuffix(base.Hostname(), ".amazonaws.com") && !strings.Contains(u.Host, ".")
-	if o.Addressing == "host" || o.Addressing == "" && preferHost {
-		base.Host, base.Path = u.Host+"."+base.Host, u.Path
-	} else {
-		base.Path = "/" + u.Host + u.Path
+	if base = o.BucketURL(u.Host); base != nil { // otherwise, outputs.endpoint has the problem
+		base.Path += u.Path
 	}
 	return base, true, nil
+}
+
+// BucketURL returns the URL of a bucket, or nil if the endpoint is invalid.
+func (o Outputs) BucketURL(bucket string) *url.URL {
+	base := o.endpointURL()
+	if base == nil {
+		return nil
+	}
+	// AWS's wildcard certificate covers one label, so a bucket with dots cannot be in the host name.
+	preferHost := strings.HasSuffix(base.Hostname(), ".amazonaws.com") && !strings.Contains(bucket, ".")
+	if o.Addressing == "host" || o.Addressing == "" && preferHost {
+		base.Host, base.Path = bucket+"."+base.Host, ""
+	} else {
+		base.Path = "/" + bucket
+	}
+	return base
+}
+
+// endpointURL returns the URL of the S3 service, or nil if it is invalid.
+func (o Outputs) endpointURL() *url.URL {
+	if o.Endpoint == "" {
+		return &url.URL{Scheme: "https", Host: "s3." + o.Region + ".amazonaws.com"}
+	}
+	u, err := url.Parse(o.Endpoint)
+	if err != nil || !isWebURL(u) || strings.Trim(u.Path, "/")+u.RawQuery != "" {
+		return nil
+	}
+	return u
 }
 
 // Upload returns the executors' upload settings, or nil if no store is configured.
@@ -80,6 +95,6 @@ func (c *checker) checkOutputCredentials(o Outputs, isS3 bool) {
 		"is missing: a bucket needs the file with its keys, or outputs.aws_chain: true")
 	c.require(!o.AWSChain || o.Credentials == "", "outputs.aws_chain",
 		"conflicts with outputs.credentials: set only one")
-	c.require(!o.AWSChain || isS3, "outputs.aws_chain", "needs an s3:// URL in outputs.url")
+	c.require(!o.AWSChain || isS3, "outputs.aws_chain", "needs an s3:// URL in outputs.url or jobs.artifact_buckets")
 	c.require(o.AWSProfile == "" || o.AWSChain, "outputs.aws_profile", "needs outputs.aws_chain: true")
 }

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 )
 
 // Jobs restricts the users that jobs run as, and where their code comes from.
@@ -82,6 +84,23 @@ func SourceRules(setting string) (rules []SourceRule, err error) {
 	return rules, nil
 }
 
+// BucketGrants parses ArtifactBuckets. In a validated configuration there is no error.
+func (j Jobs) BucketGrants() (grants s3uri.Grants, err error) {
+	for _, text := range strict.Split(j.ArtifactBuckets) {
+		team, prefix, _ := strings.Cut(text, "=")
+		if _, _, _, err := api.ParseJobKey(team + "/stage/name"); err != nil && team != s3uri.AllTeams {
+			return nil, fmt.Errorf("%q does not begin with a team or *: write it as shop=s3://builds/shop",
+				secret.MaskText(text))
+		}
+		grant, err := s3uri.NewGrant(team, prefix)
+		if err != nil {
+			return nil, fmt.Errorf("the prefix of %q %w", secret.MaskText(text), err)
+		}
+		grants = append(grants, grant)
+	}
+	return grants, nil
+}
+
 // checkJobPattern also rejects a malformed pattern, which would match nothing and so turn a rule off.
 func checkJobPattern(pattern string) error {
 	if _, err := path.Match(pattern, ""); err != nil {
@@ -97,4 +116,6 @@ func (c *checker) checkJobs(j Jobs) {
 	c.require(err == nil, "jobs.registries", "%v", err)
 	_, err = SourceRules(j.ArtifactHosts)
 	c.require(err == nil, "jobs.artifact_hosts", "%v", err)
+	_, err = j.BucketGrants()
+	c.require(err == nil, "jobs.artifact_buckets", "%v", err)
 }

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"log"
 	"os"
 	"slices"
@@ -29,11 +30,15 @@ func (t *task) provideArtifacts(ctx context.Context) error {
 	if len(t.definition.Spec.Artifacts) == 0 {
 		return nil
 	}
+	if t.definition.Spec.UsesBuckets() && !t.secrets.HasBucketGrant() { // the cache may have them
+		return errors.New("the leading scheduler is too old for s3:// artifacts: an operator must upgrade it")
+	}
 	defer useExtraProcessors()()
 	start := time.Now()
 	f := &artifact.Fetcher{
 		Owner: t.user, Cache: t.cache, IdleTimeout: t.config.FetchIdle, Timeout: t.config.FetchTotal,
 		Team: api.JobKey(t.definition.Job).Team(), Logins: t.secrets.Logins(), Dirs: t.config.ArtifactDirs,
+		Sign: t.secrets.SignDownload,
 	}
 	if err := t.openTrees(ctx, f); err != nil {
 		return err

@@ -39,7 +39,7 @@ func (o *Options) openStore(c *config.Server) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Outputs.URL == "" {
+	if c.Outputs.URL == "" && c.Jobs.ArtifactBuckets == "" { // buckets need outputs.credentials for themselves
 		c.Outputs.URL, c.Outputs.Credentials = "http://"+s.listener.Addr().String(), credentials
 	}
 	return s, nil

@@ -30,6 +30,8 @@ type Fetcher struct {
 	Timeout     time.Duration // timeout for one artifact
 	// Logins by host, each USER:PASSWORD or a token.
 	Logins map[string]string
+	// Sign returns a short-lived URL for an s3:// artifact.
+	Sign func(ctx context.Context, uri string) (string, error)
 	// Dirs are directories in which file:// artifacts need no permissions of the parent directories. The task's user
 	// still needs those of everything inside.
 	Dirs []string
@@ -159,6 +161,7 @@ func (f *Fetcher) newRequest(a api.Artifact, uri *url.URL) (r *request, err erro
 	want := strings.ToLower(a.SHA256)
 	r = &request{mode: 0o755, source: source{
 		uri: uri, owner: f.Owner, idle: f.IdleTimeout, want: want, login: f.Logins[uri.Host], dirs: f.Dirs,
+		sign: func(ctx context.Context) (string, error) { return f.Sign(ctx, a.URI) },
 	}}
 	r.reader = fmt.Sprint(f.Owner.UID, "-", url.PathEscape(f.Team))
 	if a.Executable != nil && !*a.Executable {

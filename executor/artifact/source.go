@@ -22,6 +22,7 @@ import (
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/internal/storelogin"
 )
 
@@ -44,6 +45,8 @@ type source struct {
 	want  string        // SHA-256 in hexadecimal; "" accepts any
 	login string        // for the host of uri, see Fetcher
 	dirs  []string      // see Fetcher
+
+	sign func(context.Context) (url string, err error) // for s3://
 
 	wasOpened bool
 }
@@ -138,8 +141,10 @@ func (s *source) open(ctx context.Context, cancel context.CancelCauseFunc) (io.R
 		return s.openFile()
 	case "http", "https":
 		return s.openHTTP(ctx, cancel)
+	case s3uri.Scheme:
+		return s.openBucket(ctx, cancel)
 	}
-	return nil, fmt.Errorf("unsupported scheme %s://: use http, https or file", s.uri.Scheme)
+	return nil, fmt.Errorf("unsupported scheme %s://: use http, https, s3 or file", s.uri.Scheme)
 }
 
 func (s *source) openFile() (io.ReadCloser, error) {
@@ -184,8 +189,6 @@ var transport = &http.Transport{
 }
 
 func (s *source) openHTTP(ctx context.Context, cancel context.CancelCauseFunc) (io.ReadCloser, error) {
-	w := &idleTimeoutBody{idle: s.idle}
-	w.timer = time.AfterFunc(s.idle, func() { cancel(w.stallError()) })
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, api.EscapeQuery(s.uri.String()), nil)
 	if err != nil {
 		return nil, err
@@ -193,22 +196,36 @@ func (s *source) openHTTP(ctx context.Context, cancel context.CancelCauseFunc) (
 	if s.uri.User == nil {
 		storelogin.Set(req, s.login)
 	}
-	resp, err := (&http.Client{Transport: transport, CheckRedirect: redirect.WithoutCredentials}).Do(req)
+	client := &http.Client{Transport: transport, CheckRedirect: redirect.WithoutCredentials}
+	resp, err := s.send(client.Do, req, cancel)
 	if err != nil {
-		w.timer.Stop()
-		return nil, s.classifyError(ctx, err)
+		return nil, err
 	}
-	w.body = resp.Body
-	w.classify = func(err error) error { return s.classifyError(ctx, err) }
 	if resp.StatusCode != http.StatusOK {
-		w.Close()
+		resp.Body.Close()
 		err := fmt.Errorf("the server responded with %s", resp.Status)
 		if retry.HTTPClass(resp.StatusCode) == retry.Transient {
 			err = transientError{err}
 		}
 		return nil, err
 	}
-	return w, nil
+	return resp.Body, nil
+}
+
+// send sends a request with do, and cancels it if the response or its body stalls.
+func (s *source) send(
+	do func(*http.Request) (*http.Response, error), req *http.Request, cancel context.CancelCauseFunc,
+) (*http.Response, error) {
+	w := &idleTimeoutBody{idle: s.idle, classify: func(err error) error { return s.classifyError(req.Context(), err) }}
+	w.timer = time.AfterFunc(s.idle, func() { cancel(w.stallError()) })
+	resp, err := do(req)
+	if err != nil {
+		w.timer.Stop()
+		return nil, w.classify(err)
+	}
+	w.body = resp.Body
+	resp.Body = w
+	return resp, nil
 }
 
 // classifyError returns the cause of a network error, marked as transient unless ctx is done.

@@ -61,6 +61,8 @@ type Secrets struct {
 	session      *session                        // nil without secrets in Vault
 	identity     *identity                       // nil without one
 
+	hasBucketGrant bool
+
 	mu     sync.Mutex
 	values map[string][]byte   // by their names in the job
 	old    map[string][][]byte // values that were replaced, which processes may still have
@@ -179,6 +181,7 @@ func (s *Secrets) fetch(ctx context.Context, findLeader bool) error {
 		return err
 	}
 	s.logins = resp.Logins
+	s.hasBucketGrant = resp.BucketsGranted
 	for _, name := range stored {
 		value, ok := resp.Values[name]
 		if !ok {
@@ -209,7 +212,7 @@ func (s *Secrets) queryScheduler(ctx context.Context, findLeader, onlyVault bool
 		return resp, err
 	}
 	defer s.schedulers.CloseIdleConnections()
-	req := api.SecretsRequest{Task: s.task.ID, Key: s.task.Key, Again: onlyVault}
+	req := api.SecretsRequest{Task: s.task.ID, Key: s.task.Key, Again: onlyVault, SupportsBuckets: true}
 	err = leader.Post(ctx, s.schedulers, url, api.SecretsPath, req, &resp)
 	return resp, err
 }

@@ -92,7 +92,8 @@ func TestThreatModel_NamesRoutes(t *testing.T) {
 	names := map[string]string{
 		"front": "`/`", "alive": "`/healthz`", "ready": "`/readyz`", "describe": "`/openapi.json`",
 		"get-executor": "`perigee-executor`", "grant-uploads": "`/v1/executor/uploads`",
-		"give-secrets": "`/v1/executor/secrets`", "initTokenOp": "`/v1/tokens/init`",
+		"sign-download": "`/v1/executor/downloads`",
+		"give-secrets":  "`/v1/executor/secrets`", "initTokenOp": "`/v1/tokens/init`",
 		"push-repository": "`/v1/repositories/{repository}/push`", "accept-executor": "`/v1/executor/exec`",
 		"get-registry-login": "`/v1/executor/registry-login`", "give-identity": "`/v1/executor/identity`",
 		"get-discovery": "`/.well-known/openid-configuration`", "get-key-set": "`/.well-known/jwks.json`",

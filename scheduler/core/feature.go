@@ -19,7 +19,7 @@ func (Features) isInput() {}
 var knownFeatures = []string{featureHolds, featureStops, featureQuotas, admit.FeatureBalancers, admit.FeaturePlacing,
 	admit.FeatureTemplates, admit.FeatureVolumes, admit.FeatureBefore, featurePoolBackoff, admit.FeatureChecks,
 	admit.FeatureImages, admit.FeatureSidecars, admit.FeatureOutputs, admit.FeatureMemory, admit.FeatureGuests,
-	admit.FeatureSecrets, admit.FeatureIdentity,
+	admit.FeatureSecrets, admit.FeatureIdentity, admit.FeatureBuckets,
 	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,
 	featureSharedParameters, featureAcceptedRuns, featureKeptItems, admit.FeatureContainers, admit.FeatureLongRepeats,
 	admit.FeatureMaxRunning, admit.FeaturePerAgent, featureOneOffs, featurePortQuotas, admit.FeatureProcessSettings,

@@ -337,7 +337,7 @@ func (sc *secrets) fields(name string) []auditField {
 // none.
 func (s *state) keyForSecrets(t *task) string {
 	find := SecretFinder(s.findSecret)
-	if !t.class.spec.HasCredentials() && len(find.Logins(t.class.spec)) == 0 {
+	if spec := t.class.spec; !spec.HasCredentials() && !spec.UsesBuckets() && len(find.Logins(spec)) == 0 {
 		return ""
 	}
 	return TaskKey(s.cluster, t.rec.Id)

@@ -45,6 +45,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/restore"
 	"github.com/perigee-sched/perigee/scheduler/store/storage"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
+	"github.com/perigee-sched/perigee/scheduler/verify/buckets"
 	"github.com/perigee-sched/perigee/scheduler/verify/gate"
 	"github.com/perigee-sched/perigee/scheduler/verify/mirror"
 	"github.com/perigee-sched/perigee/ui"
@@ -118,6 +119,7 @@ type process struct {
 	cachedKeys   func() *secrets.Keys // for hot paths that encrypt nothing
 	engine       *engine.Engine
 	engineRef    atomic.Pointer[engine.Engine] // the same, for callers that may come before it is set
+	presign      buckets.Presigner             // nil unless buckets are granted
 	mirror       *mirror.Mirror                // nil without one
 	gates        *gate.Runner
 	balancers    *balancer.Runner
@@ -191,7 +193,7 @@ func (p *process) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	files, err := p.outputStore()
+	files, err := p.openStores()
 	if err != nil {
 		return err
 	}
@@ -249,6 +251,7 @@ func (p *process) open(ctx context.Context) error {
 		Executor: fmt.Sprintf("/proc/self/fd/%d", p.binary.Fd()),
 		Front:    p.withUI, BasePath: p.basePath(), Hosts: p.hosts(), NoExec: !p.Config.Access.Exec,
 		Metrics: registry, Log: p.Log.With("part", "api"),
+		Presign: p.presign, ReadChecksum: p.checksumReader(),
 		Agents: agents,
 		Stores: p.egressTransport(), Images: images, Signatures: signatures, Outputs: files, Keys: p.keys,
 		Vault: p.vaultLogin(), Mirror: p.mirror, Issuer: p.issuer,

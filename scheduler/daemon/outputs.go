@@ -6,16 +6,31 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/scheduler/tasks/outputs"
+	"github.com/perigee-sched/perigee/scheduler/verify/buckets"
 )
 
-// outputStore returns the output store, or nil if none is configured.
-func (p *process) outputStore() (outputs.Store, error) {
+// openStores sets the signer of s3:// artifacts, and returns the output store, or nil. They share their credentials.
+func (p *process) openStores() (outputs.Store, error) {
+	if p.Config.Outputs.URL == "" && p.Config.Jobs.ArtifactBuckets == "" {
+		return nil, nil
+	}
 	credentials, err := OutputCredentials(p.Config.Outputs, p.now, p.Log.With("part", "outputs"))
 	if err != nil {
 		return nil, err
 	}
+	if p.Config.Jobs.ArtifactBuckets != "" {
+		p.presign = newPresigner(p.Config.Outputs, credentials)
+	}
 	return OutputStore(p.Config, credentials)
+}
+
+func newPresigner(c config.Outputs, credentials outputs.Provider) buckets.Presigner {
+	return func(method string, o s3uri.Object) (string, error) {
+		bucket := outputs.Remote{Base: c.BucketURL(o.Bucket), S3: true, Region: c.Region, Credentials: credentials}
+		return bucket.Presign(method, o.Key)
+	}
 }
 
 // OutputCredentials returns the provider of the output store's credentials. A file is read immediately. The AWS chain
@@ -28,7 +43,7 @@ func OutputCredentials(c config.Outputs, now func() time.Time, log *slog.Logger)
 		return outputs.Static(outputs.Credentials{}), nil
 	}
 	read := outputs.ReadHeaders
-	if _, isS3, _ := c.Store(); isS3 {
+	if _, isS3, _ := c.Store(); isS3 || c.URL == "" { // without a URL, they are for artifacts
 		read = outputs.ReadKeys
 	}
 	file := &reloader[outputs.Credentials]{

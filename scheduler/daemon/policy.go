@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/perigee-sched/perigee/api"
@@ -35,6 +36,7 @@ func PolicyOf(c *config.Server) admit.Policy {
 		p.Users = append(p.Users, admit.UserRule(r))
 	}
 	p.Registries, p.ArtifactHosts = sourceRules(c.Jobs.Registries), sourceRules(c.Jobs.ArtifactHosts)
+	p.Buckets, _ = c.Jobs.BucketGrants()
 	mayRoute := routeCheck(c)
 	p.LabelWarnings = func(spec *api.Spec) []string { return mesos.LabelWarnings(spec, mayRoute) }
 	if c.Marathon.Enabled {
@@ -62,13 +64,21 @@ func sourceRules(setting string) (rules []admit.SourceRule) {
 }
 
 // restrictedStoreClients is like storeClients, for the checksums that are read before a spec is admitted. Its clients
-// contact only the hosts that the job's artifacts may come from.
+// contact only the hosts and buckets that the job's artifacts may come from.
 func (p *process) restrictedStoreClients() func(job string) *http.Client {
 	stores, policy := p.storeClients(), PolicyOf(p.Config)
 	return func(job string) *http.Client {
 		c := stores(job)
 		c.Transport = allowedHosts{c.Transport, &policy, job}
 		return c
+	}
+}
+
+// checksumReader returns the function that reads checksums for the API's clients.
+func (p *process) checksumReader() func(context.Context, string, api.ChecksumRequest) (string, error) {
+	stores := p.restrictedStoreClients()
+	return func(ctx context.Context, job string, r api.ChecksumRequest) (string, error) {
+		return config.ReadChecksum(ctx, stores(job), r)
 	}
 }
 

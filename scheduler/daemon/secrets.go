@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/verify/buckets"
 )
 
 // openKeys reads the keys of stored secrets. Without the key file, the scheduler still runs, but tasks that need
@@ -62,12 +63,13 @@ func (p *process) logMissingKeys(v *engine.View) {
 }
 
 // storeClients returns a function that creates a job's HTTP client for artifact stores, with the logins of the job's
-// team.
+// team. It also reads buckets, so the URLs must have passed admission.
 func (p *process) storeClients() func(job string) *http.Client {
 	transport := p.egressTransport()
 	return func(job string) *http.Client {
 		login := func(host string) string { return p.teamLogin(job, host) }
-		return &http.Client{Transport: storelogin.Transport{Base: transport, Login: login}}
+		stores := buckets.Transport{Base: transport, Presign: p.presign}
+		return &http.Client{Transport: storelogin.Transport{Base: stores, Login: login}}
 	}
 }
 

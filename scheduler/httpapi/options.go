@@ -22,6 +22,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/tasks/outputs"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
+	"github.com/perigee-sched/perigee/scheduler/verify/buckets"
 	"github.com/perigee-sched/perigee/scheduler/verify/mirror"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/signature"
@@ -59,6 +60,10 @@ type Options struct {
 	MessageExecutor func(core.MessageExecutor)
 	// Stores sends requests to artifact stores; nil uses a new transport.
 	Stores http.RoundTripper
+	// Presign signs requests for s3:// artifacts. It is required if Policy grants buckets.
+	Presign buckets.Presigner
+	// ReadChecksum reads a checksum with the logins of a job's team, from a URL that Policy allows; nil in tests.
+	ReadChecksum func(ctx context.Context, job string, r api.ChecksumRequest) (string, error)
 	// Pull makes an agent pull an image with a job's registry login, and waits until it is done; nil in tests.
 	Pull func(ctx context.Context, url, host, job, image string) error
 	// PullWithDocker is like Pull, for the Docker engine of the agent with an ID.

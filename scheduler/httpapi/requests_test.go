@@ -38,7 +38,7 @@ var (
 // documented types, both here and on the pages of the manual that show the same request.
 func TestRequests_MatchDocumentation(t *testing.T) { bubble.Run(t, testRequests_MatchDocumentation) }
 func testRequests_MatchDocumentation(t *testing.T) {
-	w := begin(t, withHistory, withSecretKeys, withIssuer, withRepository, func(w *world) {
+	w := begin(t, withHistory, withSecretKeys, withIssuer, withRepository, withChecksumStore, func(w *world) {
 		w.options.InitCode = "the code of the log"
 	})
 	text, err := os.ReadFile(requests)

@@ -11,13 +11,14 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/verify/buckets"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
 
 // newResolver returns the resolver of the server's specs.
 func (s *common) newResolver() *resolve.Resolver {
 	return &resolve.Resolver{Policy: &s.Policy, Images: s.Images, Mirror: s.Mirror, Signatures: s.Signatures,
-		Stores: s.Stores, Specs: s.specs,
+		Stores: buckets.Transport{Base: s.Stores, Presign: s.Presign}, Specs: s.specs,
 		Logins: func(v *engine.View, spec *api.Spec) map[string]string {
 			logins, _, _ := s.loginsOf(v, spec) // without them, the store's response explains the failure
 			return logins

@@ -66,6 +66,9 @@ func (r routes) rawRoutes() {
 	// Its body contains a key.
 	r.handleRaw(operation{id: "give-secrets", route: "POST " + api.SecretsPath, perm: anyone, unlimited: true},
 		s.serveTaskSecrets)
+	// Its body contains a key.
+	r.handleRaw(operation{id: "sign-download", route: "POST " + api.DownloadPath, perm: anyone, unlimited: true},
+		s.serveSignedDownload)
 	r.handleRaw(operation{id: "note-token-uses", route: "POST " + tokenUsesPath, perm: otherSchedulers}, r.uses.receive)
 	r.handleRaw(operation{id: "get-usage-buckets", route: "GET " + usageBucketsPath, perm: otherSchedulers,
 		servedBy: thisScheduler}, usageHandlers{r.common}.serveBuckets)

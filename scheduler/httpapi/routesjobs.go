@@ -90,6 +90,11 @@ func (r routes) deploys() {
 				"which instances would be replaced in which " +
 				"order, and whether the cluster has capacity now.",
 			perm: sandbox(ofJob), maxBody: maxSpecBody}, jobs.planJob)
+	write(r, operation{id: "read-checksum", route: "POST " + jobPath + "/checksum",
+		summary: "Read an artifact's checksum from a private store",
+		description: "Changes nothing. Reads a checksum file with the logins and buckets of the job's team. " +
+			"The job need not exist.",
+		perm: deployer(ofJob)}, jobs.readChecksum)
 	write(r, operation{id: "start-deploy", route: "POST " + jobPath + "/deploys", summary: "Deploy a spec",
 		description: "Returns immediately: 201 with the deploy if one began; 200 if none was needed, " +
 			"because the spec equals the current one (`changed` is false) or only the number of instances " +

@@ -7,9 +7,11 @@ import (
 	"net/http"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // serveTaskSecrets sends the executor of a live task its secrets. It responds with 503 and the reason while a secret or
@@ -34,48 +36,33 @@ func (s probeHandlers) serveTaskSecrets(w http.ResponseWriter, r *http.Request) 
 // audit log.
 func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*api.TaskSecrets, error) {
 	v := s.Scheduler.View()
-	t, key := v.Task(req.Task), core.TaskKey(v.Cluster(), req.Task)
-	switch {
-	case !v.Leads:
-		return nil, newProblem(http.StatusServiceUnavailable, "this scheduler does not lead").withKind("unavailable").
-			retryAfter(1)
-	case key == "":
-		return nil, newProblem(http.StatusForbidden, "the cluster has no secret yet").withKind("forbidden")
+	t, spec, err := s.authenticateExecutor(v, req.Task, req.Key)
+	if err != nil {
+		return nil, err
 	}
-	var missingKey *secrets.MissingKeyError
-	if err := s.Keys().Check(key, req.Key); errors.As(err, &missingKey) {
-		return nil, newProblem(http.StatusServiceUnavailable, "the secrets cannot be read: %v",
-			err).withKind("secret-unreadable").retryAfter(5)
-	} else if err != nil {
-		return nil, newProblem(http.StatusForbidden, "%v", err).withKind("forbidden")
+	needsGrants := spec.UsesBuckets() && !req.Again
+	if needsGrants {
+		if err := s.checkBuckets(spec, req); err != nil {
+			return nil, err
+		}
 	}
-	if t == nil || t.State.Terminal() {
-		return nil, newProblem(http.StatusConflict, "the task has ended, so it gets no secrets").withKind("conflict")
-	}
-	d := v.Deploy(t.Job, t.Deploy)
-	spec := s.specs.Get(d)
-	if spec == nil {
-		return nil, newProblem(http.StatusConflict, "deploy %d of %s is no longer kept",
-			t.Deploy, t.Job).withKind("conflict")
-	}
-	out, versions := &api.TaskSecrets{Values: map[string][]byte{}}, map[string]uint32{}
+	out, versions := &api.TaskSecrets{Values: map[string][]byte{}, BucketsGranted: needsGrants}, map[string]uint32{}
 	if s.Vault != nil {
-		var err error
-		out.Vault, err = s.Vault(r.Context(), t, &spec.Spec)
+		out.Vault, err = s.Vault(r.Context(), t, spec)
 		if err != nil {
 			return nil, newProblem(http.StatusServiceUnavailable, "%v", err).withKind("vault-unavailable").retryAfter(5)
 		}
 	}
 	read := core.ReadSecrets{Task: t.Id, From: callerOf(r.Context()).from, Versions: versions}
 	if out.Vault != nil {
-		read.Vault = spec.Spec.VaultPaths()
+		read.Vault = spec.VaultPaths()
 	}
 	if req.Again {
 		_, _, err := s.Scheduler.Do(r.Context(), core.Request{Op: read})
 		return out, err
 	}
 	find := core.SecretFinder(v.Secret)
-	uses, missing := find.Resolve(&spec.Spec, d.Secrets)
+	uses, missing := find.Resolve(spec, v.Deploy(t.Job, t.Deploy).Secrets)
 	if len(missing) > 0 {
 		p := newProblem(http.StatusServiceUnavailable, "%s: %s", missing[0].Location, missing[0].Message).
 			withKind("secret-missing").retryAfter(5)
@@ -89,7 +76,7 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 		}
 		out.Values[name], versions[use.Name] = value, use.Version
 	}
-	logins, loginVersions, err := s.loginsOf(v, &spec.Spec)
+	logins, loginVersions, err := s.loginsOf(v, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +87,53 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 	}
 	_, _, err = s.Scheduler.Do(r.Context(), core.Request{Op: read})
 	return out, err
+}
+
+// authenticateExecutor returns a live task and its spec, if this scheduler leads and the proof is that of the task.
+func (s probeHandlers) authenticateExecutor(v *engine.View, task, proof string) (*record.Task, *api.Spec, error) {
+	t, key := v.Task(task), core.TaskKey(v.Cluster(), task)
+	switch {
+	case !v.Leads:
+		return nil, nil, newProblem(http.StatusServiceUnavailable, "this scheduler does not lead").
+			withKind("unavailable").retryAfter(1)
+	case key == "":
+		return nil, nil, newProblem(http.StatusForbidden, "the cluster has no secret yet").withKind("forbidden")
+	}
+	var missingKey *secrets.MissingKeyError
+	if err := s.Keys().Check(key, proof); errors.As(err, &missingKey) {
+		return nil, nil, newProblem(http.StatusServiceUnavailable, "the secrets cannot be read: %v",
+			err).withKind("secret-unreadable").retryAfter(5)
+	} else if err != nil {
+		return nil, nil, newProblem(http.StatusForbidden, "%v", err).withKind("forbidden")
+	}
+	if t == nil || t.State.Terminal() {
+		return nil, nil, newProblem(http.StatusConflict, "the task has ended, so it gets no secrets").
+			withKind("conflict")
+	}
+	spec := s.specs.Get(v.Deploy(t.Job, t.Deploy))
+	if spec == nil {
+		return nil, nil, newProblem(http.StatusConflict, "deploy %d of %s is no longer kept",
+			t.Deploy, t.Job).withKind("conflict")
+	}
+	return t, &spec.Spec, nil
+}
+
+// checkBuckets decides whether a task with s3:// artifacts may start. Its executor asks before it opens the cache, and
+// the result does not depend on the store or its credentials.
+func (s probeHandlers) checkBuckets(spec *api.Spec, req *api.SecretsRequest) error {
+	if !req.SupportsBuckets {
+		return newProblem(http.StatusConflict, "this perigee-executor is too old for s3:// artifacts: "+
+			"an operator must upgrade the one at executor.path or executor.url").withKind("conflict")
+	}
+	for _, a := range spec.Artifacts {
+		if !s3uri.Is(a.URI) {
+			continue
+		}
+		if _, err := s.Policy.Buckets.Authorize(api.JobKey(spec.Job).Team(), a.URI); err != nil {
+			return newProblem(http.StatusForbidden, "artifact %s %v", a.URI, err).withKind("forbidden")
+		}
+	}
+	return nil
 }
 
 // loginsOf returns the team's logins for the hosts of a spec's artifacts, by host, and the version of their secret.

@@ -35,6 +35,7 @@ const (
 	FeatureNamedNetworks   = "named-networks"   // network_name
 	FeaturePrivatePorts    = "private-ports"    // port_mappings.*.private
 	FeatureIgnoreSidecars  = "ignore-sidecars"  // update.ignore_sidecars
+	FeatureBuckets         = "buckets"          // s3:// artifacts
 )
 
 // newFields lists the fields of a spec that schedulers without a feature would ignore.
@@ -52,6 +53,7 @@ var newFields = []struct {
 	}},
 	{FeatureVolumes, "persistent volumes", (*api.Spec).IsStateful},
 	{FeatureOutputs, "outputs", func(s *api.Spec) bool { return len(s.Outputs) > 0 }},
+	{FeatureBuckets, "the s3:// artifacts", (*api.Spec).UsesBuckets},
 	{FeatureImages, "image", func(s *api.Spec) bool { return s.Image != "" }},
 	{FeatureSidecars, "sidecars and after", func(s *api.Spec) bool { return len(s.Sidecars)+len(s.After) > 0 }},
 	{FeatureGuests, "images of sidecars and hooks", func(s *api.Spec) bool { return len(s.Guests()) > 0 }},

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 )
 
 // SourceRule allows the jobs that match a pattern to get code from a host.
@@ -88,8 +89,7 @@ func splitImage(image string) (host, repository string) {
 
 func allowedArtifactHosts(c *checker, u *Unit) (fields []api.ProblemField) {
 	check := func(location, uri string) {
-		host, path := splitURI(uri)
-		if reason := checkSource(c.policy.ArtifactHosts, "jobs.artifact_hosts", u, host, path); reason != "" {
+		if reason := c.policy.checkArtifactSource(u, uri); reason != "" {
 			fields = append(fields, problem(location, secret.MaskURL(uri), "%s", reason)...)
 		}
 	}
@@ -104,12 +104,22 @@ func allowedArtifactHosts(c *checker, u *Unit) (fields []api.ProblemField) {
 
 // CheckArtifactURL returns an error if a job's artifacts may not come from a URL.
 func (p *Policy) CheckArtifactURL(job, uri string) error {
-	host, path := splitURI(uri)
-	if reason := checkSource(p.ArtifactHosts, "jobs.artifact_hosts", &Unit{Spec: &api.Spec{Job: job}}, host,
-		path); reason != "" {
+	if reason := p.checkArtifactSource(&Unit{Spec: &api.Spec{Job: job}}, uri); reason != "" {
 		return errors.New("the URL " + reason)
 	}
 	return nil
+}
+
+// checkArtifactSource returns why a unit may not read a URI, or "". For a bucket, only the grants count.
+func (p *Policy) checkArtifactSource(u *Unit, uri string) string {
+	if !s3uri.Is(uri) {
+		host, path := splitURI(uri)
+		return checkSource(p.ArtifactHosts, "jobs.artifact_hosts", u, host, path)
+	}
+	if _, err := p.Buckets.Authorize(api.JobKey(u.Spec.Job).Team(), uri); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // splitURI returns the host and the unescaped path of an artifact. The host is "" if no rule may match it.

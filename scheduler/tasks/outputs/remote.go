@@ -77,6 +77,12 @@ func (r *Remote) sign(method, object string) (api.UploadGrant, error) {
 	return api.UploadGrant{URL: signed.URL.String()}, nil
 }
 
+// Presign returns the short-lived URL of a request to an S3 bucket.
+func (r *Remote) Presign(method, object string) (string, error) {
+	signed, err := r.sign(method, object)
+	return signed.URL, err
+}
+
 // Grant implements Store.
 func (r *Remote) Grant(object string) (api.UploadGrant, error) { return r.sign(http.MethodPut, object) }
 
