@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
@@ -24,7 +25,7 @@ func (d *doctor) checkLogins(ctx context.Context) (findings []Finding) {
 			warning("chmod o-r "+path, "everyone on this machine can read the passwords in %s", path))
 	}
 	for _, host := range slices.Sorted(maps.Keys(logins)) {
-		if err := logins.Check(ctx, host); err != nil {
+		if err := logins.Check(ctx, host, strict.Split(d.Config.Images.InsecureRegistries)); err != nil {
 			findings = append(findings,
 				warning("correct it with `skopeo login --authfile "+path+" "+host+"`, or remove it", "%s %v",
 					host, err))

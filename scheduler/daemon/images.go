@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/verify/mirror"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
@@ -22,7 +23,7 @@ func (p *process) openImages() (*registry.Client, error) {
 		return nil, err
 	}
 	images := registry.New(registry.Options{Architecture: architectures[p.machine], Transport: p.egressTransport(),
-		Local: p.LocalImage,
+		Local: p.LocalImage, Insecure: strict.Split(p.Config.Images.InsecureRegistries),
 		Login: func(job, host string) registry.Login {
 			return cmp.Or(registry.ParseLogin(p.teamLogin(job, host)), clusterLogins()[host])
 		}})

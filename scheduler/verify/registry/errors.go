@@ -80,7 +80,8 @@ func (r *reference) lookupError(job string, login Login, err error) error {
 		return r.loginError(job, login)
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return errorf("the registry %s serves http, and Mesos's agents use https, "+
-			"except on port 80 and on localhost: give it a certificate", r.registry())
+			"except on port 80 and on localhost: give it a certificate. For Docker or a mirror, an operator can add "+
+			"it to images.insecure_registries", r.registry())
 	}
 	message := fmt.Sprintf("%s cannot be looked up: its registry %s", r, describeFailure(err))
 	return &Error{Down: class == retry.Transient, Message: message}

@@ -14,7 +14,7 @@ import (
 )
 
 // Check returns nil if a registry accepts its login. The error continues a sentence that begins with the registry.
-func (l Logins) Check(ctx context.Context, registry string) error {
+func (l Logins) Check(ctx context.Context, registry string, insecure Insecure) error {
 	host, err := name.NewRegistry(registry)
 	if err != nil {
 		return errors.New("is not the name of a registry")
@@ -23,7 +23,7 @@ func (l Logins) Check(ctx context.Context, registry string) error {
 	defer cancel()
 	base := http.DefaultTransport.(*http.Transport).Clone()
 	defer base.CloseIdleConnections()
-	status, err := ping(ctx, host, l[registry], base)
+	status, err := ping(ctx, host, l[registry], insecureTransport{base, insecure})
 	switch {
 	case classifyStatus(status) == retry.Denied:
 		return fmt.Errorf("rejects the login of %s", l[registry].user)

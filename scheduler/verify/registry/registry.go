@@ -37,6 +37,8 @@ type Options struct {
 	Architecture string
 	// Transport connects to registries; nil uses a copy of http.DefaultTransport.
 	Transport http.RoundTripper
+	// Insecure registries are queried without TLS.
+	Insecure Insecure
 	// Login returns the login of a registry for a job; nil means that there are none.
 	Login func(job, registry string) Login
 	// Local looks up an image in a Docker engine that all agents share, and lets them run it as NAME@ID. It returns the
@@ -72,6 +74,7 @@ func New(o Options) *Client {
 	if o.Transport == nil {
 		o.Transport = http.DefaultTransport.(*http.Transport).Clone()
 	}
+	o.Transport = insecureTransport{o.Transport, o.Insecure}
 	if o.Login == nil {
 		o.Login = func(string, string) Login { return Login{} }
 	}
@@ -103,7 +106,7 @@ func (c *Client) Resolve(
 	if err := r.checkStartable(spec, found.config); err != nil {
 		return "", nil, err
 	}
-	return r.pinned(found.digest), found.config, nil
+	return r.pinned(found.digest), c.Insecure.restrict(r.registry(), *found.config), nil
 }
 
 // findIn returns the image in deployed that has the reference's digest, or was selected from the index that has it. It
