@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -87,6 +88,7 @@ func (r *Resolver) Job(ctx context.Context, v *engine.View, spec *api.Spec) (*ad
 	if r.Policy.LabelWarnings != nil {
 		warnings = r.Policy.LabelWarnings(spec)
 	}
+	warnings = append(warnings, expiryWarnings(spec, time.Now())...)
 	for i, u := range units {
 		lookups[u.Task] = results[i].Lookup
 		warnings = append(warnings, results[i].warnings...)
