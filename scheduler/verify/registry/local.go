@@ -10,6 +10,9 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
+// InLocalEngine is api.ImageConfig.NotForMesos for an image that came from no registry.
+const InLocalEngine = "is in the local Docker engine"
+
 // localImage is the output of `docker image inspect`.
 type localImage struct {
 	ID, OS, Architecture string
@@ -51,6 +54,6 @@ func (c *Client) ResolveLocal(ctx context.Context, spec *api.Spec) (string, *api
 	if err != nil {
 		return "", nil, err
 	}
-	config.NotForMesos = "is in the local Docker engine"
+	config.NotForMesos = InLocalEngine
 	return r.pinned(found.ID), config, r.checkStartable(spec, config)
 }

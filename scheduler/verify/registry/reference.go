@@ -56,6 +56,15 @@ func IsBelow(image, prefix string) bool {
 	return strings.HasPrefix(normalize(image), path.Dir(normalize(prefix+"/any"))+"/")
 }
 
+// Tagged returns the name of an image without its digest. ok is false if it has no tag.
+func Tagged(image string) (tagged string, ok bool) {
+	r, err := parseReference(image)
+	if err != nil || r.tag == "" {
+		return "", false
+	}
+	return r.tagged(), true
+}
+
 // usesPlainHTTP reports whether Mesos's agents use http, and not https, for a registry. It depends only on its
 // name.
 func usesPlainHTTP(registry string) bool {

@@ -47,12 +47,14 @@ type RequestError struct {
 	Status int // 0 without a response
 	// Code and Reason are the registry's own explanation, if it gave one.
 	Code, Reason string
-	cause        error
+	// Header is that of the response to the request itself. It is nil if connecting or logging in has failed.
+	Header http.Header
+	cause  error
 }
 
 func (e *RequestError) Error() string { return describeFailure(e.cause) }
 
-func (r *Repository) requestError(err error) error {
+func (r *Repository) requestError(err error) *RequestError {
 	e := &RequestError{Access: r.access, Class: classify(err), Status: statusOf(err), cause: err}
 	if response, ok := errors.AsType[*remote.Error](err); ok && len(response.Errors) > 0 {
 		e.Code, e.Reason = string(response.Errors[0].Code), plain.OneLine(response.Errors[0].Message, 200)
@@ -77,6 +79,20 @@ func (r *Repository) Manifest(ctx context.Context, ref string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	return io.ReadAll(io.LimitReader(download{resp.Body, r}, maxResponse))
+}
+
+// CheckManifest returns nil if the repository has an image. It sends HEAD, which downloads nothing.
+func (r *Repository) CheckManifest(ctx context.Context, digest string) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r.client.mu.Lock()
+	hadSession := r.client.sessions[r.sessionKey] != nil
+	r.client.mu.Unlock()
+	_, err := r.send(ctx, http.MethodHead, r.url("manifests/"+digest), nil)
+	if e, ok := errors.AsType[*RequestError](err); ok && e.Class == retry.Denied && hadSession {
+		_, err = r.send(ctx, http.MethodHead, r.url("manifests/"+digest), nil) // with a new session
+	}
+	return err
 }
 
 // PutManifest stores a Docker schema 2 manifest under a tag.
@@ -157,7 +173,11 @@ func (r *Repository) do(ctx context.Context, method string, u *url.URL, body io.
 	if classify(err) == retry.Denied { // the registry may use another kind of login by now
 		r.client.dropSession(r.sessionKey)
 	}
-	return nil, r.requestError(err)
+	failure := r.requestError(err)
+	if resp != nil {
+		failure.Header = resp.Header
+	}
+	return nil, failure
 }
 
 // session returns the cached HTTP client for a key, which reuses its token.

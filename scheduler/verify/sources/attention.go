@@ -1,0 +1,64 @@
+package sources
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/verify/registry"
+)
+
+func isLost(check *record.SourceCheck) bool { return check.GetLoss() != "" }
+
+// Attention returns at most one problem for a job: its first lost source, with the remedy.
+func Attention(v *engine.View, specs *directory.Specs, job *record.Job) []api.Attention {
+	if !slices.ContainsFunc(job.GetSources(), isLost) {
+		return nil
+	}
+	// A deploy may have replaced a source since its check.
+	lost := slices.DeleteFunc(sourcesOf(v, specs, job), func(s source) bool { return !isLost(recorded(job, s.id())) })
+	if len(lost) == 0 {
+		return nil
+	}
+	check := recorded(job, lost[0].id())
+	message := check.Problem
+	if len(lost) > 1 {
+		message += fmt.Sprintf(" (and %s)", english.Plural(len(lost)-1, "more source", "more sources"))
+	}
+	if advice := remedy(job, lost[0], Outcome(check.Loss)); advice != "" {
+		message += "; tasks start only on agents that have cached it: " + advice
+	}
+	return []api.Attention{{
+		Reason: api.AttentionSourceGone, Job: job.Key, Message: message, At: record.OptionalTime(check.LostAt),
+	}}
+}
+
+// remedy returns "" if the problem's own text has one.
+func remedy(job *record.Job, s source, loss Outcome) string {
+	_, hasTag := registry.Tagged(s.image)
+	switch {
+	case loss == notGranted:
+		return ""
+	case loss == denied && strings.HasPrefix(s.location, "s3:"):
+		return "upload it again, or ask an operator to check the scheduler's access to the bucket"
+	case loss == denied:
+		return fmt.Sprintf("restore it or its permissions, or store a login with `perigee secret set %s/logins %s=-`",
+			api.JobKey(job.Key).Team(), s.store)
+	case s.deploy != job.Deploy:
+		return fmt.Sprintf("complete deploy %d, since only the instances of deploy %d need it", job.Deploy, s.deploy)
+	case loss == expired:
+		return "deploy it with s3://, or another URL that does not expire"
+	case !s.isImage():
+		return "upload it again, or deploy another build"
+	case hasTag:
+		return fmt.Sprintf("`perigee redeploy %s` deploys the tag's current image", job.Key)
+	case s.isCopy():
+		return fmt.Sprintf("`perigee redeploy %s` copies it to the mirror again", job.Key)
+	}
+	return "push it again, or deploy another image"
+}
