@@ -112,7 +112,7 @@ func jobProblems(j *api.Job) []string {
 	all := []string{coverageProblem(j), volumeProblem(j)}
 	for _, a := range j.Attention {
 		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing ||
-			a.Reason == api.AttentionDependencyFailing {
+			a.Reason == api.AttentionDependencyFailing || a.Reason == api.AttentionSourceGone {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionTasksUnreachable && j.Tasks.UnconfirmedEndpoints > 0 {
 			all = append(all, a.Message+".")

@@ -236,7 +236,7 @@ func holdAgents(
 	if err != nil {
 		return nil, err
 	}
-	defer a.warn(warnings...)
+	defer a.warn(append(warnings, changed.Warnings...)...)
 	if cmd.Name() == "drain" || cmd.Name() == "decommission" {
 		defer a.warn(volumeWarnings(changed.Volumes)...)
 	}

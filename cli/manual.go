@@ -39,6 +39,7 @@ var manualPages = map[string][]string{
 	"docs/users/batch.md":         {"run", "rerun"},
 	"docs/users/contexts.md":      {"login", "logout", "context"},
 	"docs/users/first-job.md":     {"init"},
+	"docs/users/sources.md":       {"redeploy"},
 	"docs/users/identity.md":      {"identity"},
 	"docs/users/images.md":        {"image"},
 	"docs/users/logs.md":          {"logs"},

@@ -31,7 +31,7 @@ func verbSections(a *app, extra []*cobra.Command) []section {
 			pulseCommand(a), cancelCommand(a)}},
 		{"Run", []*cobra.Command{runNoun(a), rerunCommand(a), scaleCommand(a), pauseCommand(a), resumeCommand(a)}},
 		{"Repair", []*cobra.Command{restartCommand(a), bounceCommand(a), killCommand(a), skipHealthCommand(a),
-			rebalanceCommand(a)}},
+			rebalanceCommand(a), redeployCommand(a)}},
 		{"Inspect", []*cobra.Command{statusCommand(a), explainCommand(a), logsCommand(a), execCommand(a),
 			topCommand(a), usageCommand(a), queueCommand(a), findCommand(a)}},
 		{"Set up", slices.Concat([]*cobra.Command{loginCommand(a), logoutCommand(a)}, machineCommands(a), extra,

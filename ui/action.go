@@ -30,6 +30,8 @@ type action struct {
 	basis func(*visit, []field) (uint64, error)
 	// preview returns lines that describe the effect of submitting the form with its current values. It may be nil.
 	preview func(v *visit, form url.Values) ([]string, error)
+	// warn returns warnings for the form when it opens. Unlike a preview, they never hold up the action. It may be nil.
+	warn func(v *visit, form url.Values) []string
 	// do returns a message for the next page, and the path of that page, or "" for the object's own. The
 	// API's warnings are appended to the message.
 	do func(v *visit, form url.Values) (note, next string, err error)
@@ -65,6 +67,7 @@ type form struct {
 	Fields     []field
 	Confirm    string // text that must be typed
 	Error      string
+	Warnings   []string
 	Preview    []string // what the action would do
 	// Basis and Previewed are sent back with the form, for checkCurrent.
 	Basis, Previewed string
@@ -142,6 +145,9 @@ func (h actionHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet {
 		if err := cmp.Or(basisErr, f.loadPreview(v, f.values())); err != nil {
 			f.Error = problemText(err)
+		}
+		if f.warn != nil {
+			f.Warnings = f.warn(v, f.values())
 		}
 	} else {
 		if err := v.readForm(h.a.operation); err != nil {

@@ -84,7 +84,7 @@ func holdRank(h *api.AgentHold) int {
 // holdOp is an operation that holds agents or ends a hold.
 type holdOp struct {
 	name, label, done string
-	danger            bool
+	drains            bool
 	explain           string
 	fields            []field
 	send              func(
@@ -109,11 +109,11 @@ func holdOps(several bool) []holdOp {
 		{name: "freeze", label: "Freeze", done: "frozen", send: (*client.Client).FreezeAgents,
 			fields:  []field{reasonField(), duration},
 			explain: "The agents get no new tasks. Running tasks stay."},
-		{name: "drain", label: "Drain", done: "being drained", danger: true, send: (*client.Client).DrainAgents,
+		{name: "drain", label: "Drain", done: "being drained", drains: true, send: (*client.Client).DrainAgents,
 			fields: append([]field{reasonField(), duration}, drainFields...),
 			explain: "The agents get no new tasks, and running tasks are moved. " +
 				"Replacements of a service's instances start first, and as many keep serving as their job wants."},
-		{name: "decommission", label: "Decommission", done: "being decommissioned", danger: true,
+		{name: "decommission", label: "Decommission", done: "being decommissioned", drains: true,
 			send: (*client.Client).DecommissionAgents, fields: append([]field{reasonField()}, drainFields...),
 			explain: "Drains the agents permanently: they get no new tasks until other agents have taken their place."},
 		{
@@ -163,7 +163,8 @@ func bulkHoldActions() (all []*action) {
 
 // action returns an action that performs h on the agents that a request names.
 func (h *holdOp) action(agents func(*visit, url.Values) []string) *action {
-	return &action{name: h.name, operation: h.name + "-agents", label: h.label, danger: h.danger, explain: h.explain,
+	return &action{name: h.name, operation: h.name + "-agents", label: h.label, danger: h.drains, explain: h.explain,
+		warn: func(v *visit, form url.Values) []string { return h.sourceWarnings(v, agents(v, form)) },
 		do: func(v *visit, form url.Values) (string, string, error) {
 			r := api.AgentsRequest{Agents: agents(v, form), Reason: form.Get("reason")}
 			duration, err := formDuration(form, "for")
@@ -190,4 +191,16 @@ func (h *holdOp) action(agents func(*visit, url.Values) []string) *action {
 			}
 			return fmt.Sprintf("%d agents are %s.", len(changed.Hosts), h.done), "", nil
 		}}
+}
+
+// sourceWarnings names the jobs that a drain would move, and that may not start elsewhere.
+func (h *holdOp) sourceWarnings(v *visit, agents []string) []string {
+	if !h.drains || !v.May("check-sources", "") {
+		return nil
+	}
+	report, err := v.Client.CheckSources(v.ctx(), api.SourceCheckRequest{Agents: agents})
+	if err != nil {
+		return []string{"Images and artifacts were not checked: " + problemText(err)}
+	}
+	return report.Warnings
 }

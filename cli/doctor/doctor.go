@@ -79,6 +79,7 @@ var checks = []struct {
 	{"schedulers", (*doctor).checkSchedulers},
 	{"quarantine", (*doctor).checkQuarantines},
 	{"artifacts", (*doctor).checkArtifacts},
+	{"sources", (*doctor).checkSources},
 	{"history", (*doctor).checkHistory},
 	{"sign-in", (*doctor).checkSignIn},
 	{"mirror", (*doctor).checkMirror},

@@ -21,11 +21,12 @@ import (
 // Checks of the scheduler's state read the journal, which needs no token. If a running scheduler has locked a file
 // journal, they query that scheduler instead.
 
-// journalRecords has the records that checks need, in the API's form and by key.
+// journalRecords has the records that checks need, by key.
 type journalRecords struct {
-	quarantines map[string]api.Quarantine
-	agents      map[string]api.Agent
-	err         error // why the journal could not be read
+	quarantines     map[string]api.Quarantine
+	agents          map[string]api.Agent
+	jobsWithSources map[string]*record.Job
+	err             error // why the journal could not be read
 }
 
 // readJournal reads the journal on its first call.
@@ -33,7 +34,8 @@ func (d *doctor) readJournal(ctx context.Context) *journalRecords {
 	if d.records != nil {
 		return d.records
 	}
-	r := &journalRecords{quarantines: map[string]api.Quarantine{}, agents: map[string]api.Agent{}}
+	r := &journalRecords{quarantines: map[string]api.Quarantine{}, agents: map[string]api.Agent{},
+		jobsWithSources: map[string]*record.Job{}}
 	d.records = r
 	s, err := storage.Connect(ctx, d.Config, d.log)
 	if err == nil {
@@ -56,6 +58,13 @@ func (r *journalRecords) Record(key string, value []byte) (err error) {
 		var a record.Agent
 		err = proto.Unmarshal(value, &a)
 		r.agents[key] = api.Agent{Host: a.Host, ArtifactMethod: a.ArtifactMethod.API(), NoOverlay: a.NoOverlay}
+	case strings.HasPrefix(key, record.PrefixJob):
+		job := new(record.Job)
+		err = proto.Unmarshal(value, job)
+		delete(r.jobsWithSources, key)
+		if len(job.Sources) > 0 && !job.Removing {
+			r.jobsWithSources[key] = job
+		}
 	}
 	return err
 }
@@ -72,6 +81,7 @@ func (r *journalRecords) Apply(group []*record.Entry) error {
 		for _, key := range entry.GetDeletes() {
 			delete(r.quarantines, key)
 			delete(r.agents, key)
+			delete(r.jobsWithSources, key)
 		}
 	}
 	return nil
@@ -103,7 +113,11 @@ func listRecords[T any](ctx context.Context, d *doctor, stored map[string]T, pat
 }
 
 func (d *doctor) getJSON(ctx context.Context, client *http.Client, path string, result any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url+path, nil)
+	return d.requestJSON(ctx, client, http.MethodGet, path, result)
+}
+
+func (d *doctor) requestJSON(ctx context.Context, client *http.Client, method, path string, result any) error {
+	req, err := http.NewRequestWithContext(ctx, method, d.url+path, nil)
 	if err != nil {
 		return err
 	}

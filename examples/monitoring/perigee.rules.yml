@@ -239,6 +239,13 @@ groups:
         annotations:
           summary: "{{ or $labels.job `further jobs` }}: a sidecar is crash-looping or has failed"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#sidecarfailing
+      - alert: SourceGone
+        expr: perigee_job_trouble{reason="source_gone"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.job `further jobs` }}: an image or artifact is gone, so new tasks may not start"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#sourcegone
       - alert: IdentityFailing
         expr: perigee_identity_needs_attention > 0
         for: 15m

@@ -64,7 +64,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 		"cli", "scheduler/daemon", "scheduler/httpapi", "scheduler/discovery/directory", "scheduler/query/search",
 		"scheduler/store/history", "scheduler/events/eventlog", "scheduler/events/webhook", "scheduler/events/firehose",
 		"scheduler/frontends/repository", "scheduler/frontends/marathon", "scheduler/verify/resolve",
-		"scheduler/autoscale",
+		"scheduler/autoscale", "scheduler/verify/sources",
 	}},
 	{[]string{"devcluster"}, []string{".", "cli", "compat", "scheduler/sim", "e2e", "packaging"}},
 	{

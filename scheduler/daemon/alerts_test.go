@@ -111,6 +111,7 @@ var healthy = map[string]string{
 	`perigee_job_trouble{reason="group_failed",job="web/prod/etl"}`:           "",
 	`perigee_job_trouble{reason="run_missed",job="web/prod/etl"}`:             "",
 	`perigee_job_trouble{reason="run_late",job="web/prod/etl"}`:               "",
+	`perigee_job_trouble{reason="source_gone",job="web/prod/etl"}`:            "",
 	`perigee_job_trouble{reason="sidecar_failing",job="web/prod/etl"}`:        "",
 }
 
@@ -164,6 +165,7 @@ func TestAlerts_Fire(t *testing.T) {
 		{changes{`perigee_job_trouble{reason="sidecar_failing"`: strings.Repeat("1 stale _ ", 25)},
 			"SidecarFailing"},
 		{changes{`perigee_job_trouble{reason="sidecar_failing"`: "_x62 1 stale"}, ""},
+		{changes{`perigee_job_trouble{reason="source_gone"`: "1x75"}, "SourceGone"},
 		{changes{"perigee_identity_needs": "1x75"}, "IdentityFailing"},
 		{changes{"perigee_identity_requests": "0+1x75"}, "IdentityTokensNotIssued"},
 		{changes{"perigee_repository": "1x75"}, "RepositoryFailing"},

@@ -370,6 +370,7 @@ func (p *process) run(ctx context.Context) error {
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
 		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
+		{"sources", p.api.RunSourceChecks},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/verify/sources"
 )
 
 func (s agentHandlers) freezeAgents(
@@ -39,7 +40,7 @@ const maxBatch = 100_000
 func (s agentHandlers) holdAgents(
 	ctx context.Context, in *api.AgentsRequest, state api.HoldState,
 ) (*opResponse[api.AgentsChanged], error) {
-	selected, err := s.selectAgents(ctx, in, func(*engine.View, *placement.Status, string) bool { return true })
+	selected, err := s.selectAgents(ctx, in, anyAgent)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,12 @@ func (s agentHandlers) holdAgents(
 	case in.Batch < 0 || in.Batch > maxBatch:
 		return nil, invalidInput("body.batch", in.Batch, "is %d: it must be from 1 to %d", in.Batch, maxBatch)
 	}
-	return s.changeAgents(ctx, op, selected.hosts)
+	before := s.Scheduler.View()
+	out, err := s.changeAgents(ctx, op, selected.hosts)
+	if err == nil && state != api.AgentFrozen {
+		out.Body.Warnings = s.sourceWarnings(ctx, sources.JobsOn(before, selected.hosts)...)
+	}
+	return out, err
 }
 
 func (s agentHandlers) activateAgents(
@@ -91,6 +97,27 @@ func (s agentHandlers) changeAgents(
 	volumes := volumesOn(s.Scheduler.View(), hosts)
 	return reply(api.AgentsChanged{Hosts: hosts, Volumes: volumes, Changed: result.Changed}), nil
 }
+
+func (s agentHandlers) checkSources(
+	ctx context.Context, _ *struct{}, in *api.SourceCheckRequest,
+) (*opResponse[api.SourceReport], error) {
+	v, err := s.view(ctx, ReadParams{})
+	if err != nil {
+		return nil, err
+	}
+	if len(in.Agents)+len(in.Where) == 0 {
+		report, err := s.sources.Check(ctx, sources.AllJobs(v), allSourcesWait)
+		return reply(report), err
+	}
+	selected, err := s.selectAgents(ctx, &api.AgentsRequest{Agents: in.Agents, Where: in.Where}, anyAgent)
+	if err != nil {
+		return nil, err
+	}
+	report, err := s.sources.Check(ctx, sources.JobsOn(v, selected.hosts), someSourcesWait)
+	return reply(report), err
+}
+
+func anyAgent(*engine.View, *placement.Status, string) bool { return true }
 
 // expiryAfter validates d and returns the time d from now in Unix ms, or 0 if d is 0.
 func expiryAfter(field string, d api.Duration) (int64, error) {

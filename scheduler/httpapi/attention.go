@@ -35,6 +35,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}
 		all = append(all, deployProblems(v, r.Intent, f.latest, now)...)
+		all = append(all, f.sourceProblems...)
 		all = append(all, autoscaleProblems(r)...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)

@@ -72,7 +72,8 @@ func TestCommandLine_WarnsOfACronWithoutItsArtifact(t *testing.T) {
 		require.Zero(t, code, errs)
 		require.Contains(t, errs,
 			"runs will fail, since artifact "+s.URL+"/gone?token=*** is gone: its store returned 404")
-		require.NotRegexp(t, "/there|/private", errs)
+		require.Contains(t, errs, "/private is refused: its store returned 403; runs will fail, unless")
+		require.NotContains(t, errs, "/there")
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/freshness"
 	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
+	"github.com/perigee-sched/perigee/scheduler/verify/sources"
 )
 
 // common holds the state and dependencies that all handlers share.
@@ -25,6 +26,7 @@ type common struct {
 	pulls    *pulls
 	browser  *taskexec.Browser
 	resolver *resolve.Resolver
+	sources  *sources.Checker
 	renewals renewals
 
 	// beforeLogs caches a func() string by task, since live pages read the same failed deploys many times.

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/verify/sources"
 )
 
 // The engine decides which tasks serve, because other consumers besides the API use it too.
@@ -55,6 +56,7 @@ type jobFacts struct {
 	latest                    *record.Deploy // the newest deploy, or nil
 	quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
+	sourceProblems            []api.Attention
 	credentials               credentialFacts
 
 	builds atomic.Pointer[jobBuilds] // see buildsOf
@@ -132,6 +134,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 	f.latest, f.quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
 	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r, blocked)
 	f.taskProblems = append(f.taskProblems, checks.problems()...)
+	f.sourceProblems = sources.Attention(v, s.specs, r)
 	if f.kind == api.KindCron {
 		f.runProblems = append(f.runProblems, s.hungRunProblems(v, r, oldest)...)
 	}

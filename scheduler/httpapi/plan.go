@@ -88,12 +88,12 @@ func (s *common) queryWarnings(ctx context.Context, spec *api.Spec) []string {
 	return nil
 }
 
-// artifactWarnings looks for the artifacts of a scheduled job. Its deploy starts no task, and nobody watches its runs.
+// artifactWarnings looks for the artifacts of a job. Viewers may request plans, but must not use the team's logins.
 func (s *common) artifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) []string {
-	if spec.Schedule == nil || callerOf(ctx).requireRole(access.Deployer, spec.Job) != nil {
+	if callerOf(ctx).requireRole(access.Deployer, spec.Job) != nil {
 		return nil
 	}
-	return s.resolver.MissingArtifactWarnings(ctx, v, spec)
+	return s.sources.PlanWarnings(ctx, v, spec)
 }
 
 // plannedCopies returns the images that deploying a job would copy.

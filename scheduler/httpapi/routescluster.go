@@ -161,7 +161,8 @@ func (r routes) cluster() {
 		agents.freezeAgents)
 	write(r, operation{id: "drain-agents", route: "POST " + agentsPath + "/drain",
 		summary: "Freeze agents, and move their tasks",
-		description: "Returns immediately. Instances of services are replaced elsewhere first, " +
+		description: "Begins immediately, and warns of jobs whose images or artifacts are gone. " +
+			"Instances of services are replaced elsewhere first, " +
 			"as far as their jobs allow. Runs may end; tasks that still run at the deadline are stopped, " +
 			"and runs are retried elsewhere. An agent without tasks is drained.",
 		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
@@ -175,6 +176,12 @@ func (r routes) cluster() {
 		summary: "Place new tasks on agents again",
 		perm:    operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
 		agents.activateAgents)
+	write(r, operation{id: "check-sources", route: "POST /v1/sources/check",
+		summary: "Check that the images and artifacts of current deploys still exist",
+		description: "Waits at most 10 seconds, or 2 for selected agents; slower checks continue. " +
+			"A job with a lost source needs attention.",
+		perm: operator(ofCluster), maxBody: maxSpecBody, optionalBody: true,
+		extraStatuses: []int{http.StatusNotFound}}, agents.checkSources)
 	write(r, operation{id: "pull-image", route: "POST " + agentsPath + "/{agent}/images",
 		summary: "Have an agent pull a container image in advance",
 		description: "The pull continues even if no client waits. Repeat the request until `state` is no " +

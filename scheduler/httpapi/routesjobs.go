@@ -143,6 +143,12 @@ func (r routes) deploys() {
 			"artifacts, so those get a warning.",
 		perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true,
 		extraStatuses: []int{http.StatusCreated}}, deploys.rollBack)
+	write(r, operation{id: "redeploy-job", route: "POST " + jobPath + "/redeploy",
+		summary: "Deploy the stored spec, with the tags of its images resolved again",
+		description: "The job keeps its scale. Signatures are verified as in any deploy. If no tag has moved, " +
+			"no deploy starts.",
+		perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true,
+		extraStatuses: []int{http.StatusCreated}}, deploys.redeploy)
 	write(r, operation{id: "bounce-job", route: "POST " + jobPath + "/bounce",
 		summary:     "Replace all tasks of a service with the same spec",
 		description: "New tasks start before old ones stop, where the job allows that.",

@@ -30,6 +30,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/signature"
+	"github.com/perigee-sched/perigee/scheduler/verify/sources"
 )
 
 // Server serves the HTTP API of one scheduler.
@@ -95,6 +96,7 @@ func New(o Options) (*Server, error) {
 		pulls:   &pulls{ctx: ctx, active: map[pullKey]*pull{}},
 	}
 	shared.resolver = shared.newResolver()
+	shared.sources = sources.New(o.Scheduler, shared.resolver, o.Log)
 	others := &peers{shared, peerTransport(o.PeerTLS)}
 	shared.monitor = others.newMonitor()
 	shared.browser = newBrowser(others)
@@ -201,6 +203,9 @@ func (s *Server) RoleOf(operation string) access.Role { return s.operations.role
 
 // RunTokenUseSaver periodically saves when and from where tokens were last used, until ctx ends. It returns nil.
 func (s *Server) RunTokenUseSaver(ctx context.Context) error { return s.uses.saveLoop(ctx) }
+
+// RunSourceChecks checks the images and artifacts of all jobs while this scheduler leads, until ctx ends.
+func (s *Server) RunSourceChecks(ctx context.Context) error { return s.sources.Run(ctx) }
 
 // SaveTokenUses saves the token uses that RunTokenUseSaver has not saved yet.
 func (s *Server) SaveTokenUses(ctx context.Context) { s.uses.save(ctx) }

@@ -43,7 +43,7 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	return out, nil
 }
 
-// writeRedeploy is writeDeploy for a rollback or bounce, which has no plan that could warn of an outage.
+// writeRedeploy is writeDeploy for a rollback, bounce or redeploy, which has no plan that could warn of an outage.
 func (s deployHandlers) writeRedeploy(ctx context.Context, op core.Op) (*opResponse[api.WrittenDeploy], error) {
 	before := s.Scheduler.View()
 	out, err := s.writeDeploy(ctx, op)

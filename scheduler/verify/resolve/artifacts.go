@@ -31,8 +31,6 @@ const (
 	maxChecks = 4
 	// maxRedirects is the number of redirects that a check follows.
 	maxRedirects = 5
-	// warningTimeout bounds all checks for a plan. It is short, since schedulers need not be able to reach stores.
-	warningTimeout = 2 * time.Second
 )
 
 // The results of ProbeArtifact. Their texts continue a sentence about the artifact.
@@ -72,27 +70,6 @@ func (r *Resolver) checkGrant(program *api.Spec, uri string) error {
 	}
 	_, err := r.Policy.Buckets.Authorize(api.JobKey(program.Job).Team(), uri)
 	return err
-}
-
-// MissingArtifactWarnings warns of the artifacts of a spec that their stores say they do not have.
-func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) (warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, warningTimeout)
-	defer cancel()
-	seen, checker := map[string]bool{}, newArtifactChecker(r.Stores)
-	for _, program := range spec.Programs() {
-		for _, a := range program.Artifacts {
-			u, err := url.Parse(a.URI)
-			if seen[a.URI] || err != nil || !isHTTP(u) {
-				continue
-			}
-			seen[a.URI] = true
-			if err := checker.check(ctx, a.URI, r.Logins(v, program)[u.Host]); errors.Is(err, ErrArtifactGone) {
-				warnings = append(warnings,
-					fmt.Sprintf("runs will fail, since artifact %s %v", secret.MaskURL(a.URI), err))
-			}
-		}
-	}
-	return warnings
 }
 
 func isHTTP(u *url.URL) bool { return u.Scheme == "http" || u.Scheme == "https" }

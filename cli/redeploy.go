@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+func redeployCommand(a *app) *cobra.Command {
+	var r api.RedeployRequest
+	var notes noteFlags
+	var wait waitFlags
+	c := &cobra.Command{
+		Use: "redeploy JOB", Short: "Deploy a job's stored spec, with its tags resolved again",
+		Args: cobra.ExactArgs(1),
+		Long: `Deploys the images that a job's tags name now, also for sidecars, hooks and a workflow's
+tasks. It needs no job file, and the job keeps its scale. If no tag has moved, it only checks
+that the job's images and artifacts exist.
+
+Exit status: that of a deploy. If somebody else changes the job meanwhile, nothing happens,
+and the status is 13.`,
+		Example:           "  perigee redeploy web/prod/checkout",
+		ValidArgsFunction: completeJobs(a),
+		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+			r.DeployNotes, err = notes.notes()
+			if err != nil {
+				return err
+			}
+			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)
+			defer cancel()
+			j, err := c.Job(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			r.BasedOn = &j.IntentRevision // the request is repeated while images are copied to the mirror
+			w, err := c.Redeploy(ctx, args[0], r, client.WriteOptions{})
+			if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
+				return &exitError{code: codeSuperseded, err: err}
+			}
+			if err != nil {
+				return explainDeployConflict(a.output, err, "--replace")
+			}
+			return followStarted(ctx, a.output, c, w, wait)
+		}),
+	}
+	c.Flags().BoolVar(&r.Replace, "replace", false, "replace a deploy that is in progress, and use its spec")
+	notes.add(c)
+	wait.add(c)
+	return c
+}
