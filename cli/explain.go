@@ -345,7 +345,11 @@ func printBackoffHint(o *output, e *explanation) {
 		return t.Instance != nil && last.Failed()
 	})
 	if isDeploying := e.Job.LatestDeploy != nil && !e.Job.LatestDeploy.State.Over(); i >= 0 && !isDeploying {
-		o.printf("Once the cause is fixed, `perigee restart %s` skips the backoff.\n", targetName(&e.Waiting[i]))
+		command := "restart " + targetName(&e.Waiting[i])
+		if e.serving[targetName(&e.Waiting[i])] { // restart would act on the task that is being replaced
+			command = "bounce " + e.Job.Job
+		}
+		o.printf("Once the cause is fixed, `perigee %s` skips the backoff.\n", command)
 	}
 }
 

@@ -188,3 +188,16 @@ func TestExplain_BlamesNoOldFailureForADeadMachine(t *testing.T) {
 	require.Contains(t, out, "agent17", errs)
 	require.NotContains(t, out, "KeyError")
 }
+
+func TestExplain_AdvisesABounceForAReplacementInBackoff(t *testing.T) {
+	t.Parallel()
+	const job, path = "web/prod/shop", "/v1/jobs/web/prod/shop"
+	_, out, errs := newFakeAPI(t, map[string]any{
+		"GET " + path: api.Job{Job: job, Kind: api.KindService},
+		"GET " + path + "/tasks": api.Page[api.Task]{Items: []api.Task{
+			{ID: "t-1", Job: job, Instance: new(0), State: "running", Ready: true},
+			{ID: "t-2", Job: job, Instance: new(0), State: "failed", EndedAt: new(time.Now())},
+			{ID: "t-3", Job: job, Instance: new(0), State: "pending", NotBefore: new(time.Now().Add(time.Hour))}}},
+	}).run("explain", job)
+	require.Contains(t, out, "`perigee bounce web/prod/shop` skips the backoff", errs)
+}

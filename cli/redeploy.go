@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +21,7 @@ func redeployCommand(a *app) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		Long: `Deploys the images that a job's tags name now, also for sidecars, hooks and a workflow's
 tasks. It needs no job file, and the job keeps its scale. If no tag has moved, it only checks
-that the job's images and artifacts exist.
+that the job's images and artifacts exist, and fails if one is gone.
 
 Exit status: that of a deploy. If somebody else changes the job meanwhile, nothing happens,
 and the status is 13.`,
@@ -44,6 +46,10 @@ and the status is 13.`,
 			if err != nil {
 				return explainDeployConflict(a.output, err, "--replace")
 			}
+			if !w.Changed && hasLostSource(ctx, c, args[0]) {
+				a.warn(w.Warnings...)
+				return failuref("no tag of %s has moved, so its image or artifact is still gone", args[0])
+			}
 			return followStarted(ctx, a.output, c, w, wait)
 		}),
 	}
@@ -51,4 +57,10 @@ and the status is 13.`,
 	notes.add(c)
 	wait.add(c)
 	return c
+}
+
+func hasLostSource(ctx context.Context, c *client.Client, job string) bool {
+	j, err := c.Job(ctx, job)
+	isLoss := func(a api.Attention) bool { return a.Reason == api.AttentionSourceGone }
+	return err == nil && slices.ContainsFunc(j.Attention, isLoss)
 }

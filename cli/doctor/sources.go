@@ -28,8 +28,8 @@ func (d *doctor) checkSources(ctx context.Context) (findings []Finding) {
 		findings = append(findings, warning("see docs/users/sources.md before you drain agents", "%s", line))
 	}
 	if total := report.Readable + report.Gone + report.Unknown + report.Pending; total > 0 {
-		findings = append(findings, passed("%d of %d images and artifacts are readable; %d got no definite response",
-			report.Readable, total, report.Unknown))
+		findings = append(findings, passed("checked %d images and artifacts: %d readable, %d gone, %d unknown",
+			total, report.Readable, report.Gone, report.Unknown+report.Pending))
 	}
 	return findings
 }

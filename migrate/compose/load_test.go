@@ -41,3 +41,9 @@ func TestMesosCompose_ReportsItsDefaultPull(t *testing.T) {
 	require.Contains(t, jobs["a"].Notes, note)
 	require.NotContains(t, jobs["b"].Notes, note)
 }
+
+func TestMesosCompose_ReportsVariablesOfMesos(t *testing.T) {
+	t.Parallel()
+	jobs := importText(t, "services: {a: {image: i, shell: true, command: echo $MESOS_SLAVE_ID}}")
+	require.Contains(t, issuesOf(jobs["a"]), "$MESOS_SLAVE_ID: Mesos set this variable")
+}

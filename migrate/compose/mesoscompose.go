@@ -150,6 +150,7 @@ func (p *project) importMesosCompose(files []types.ConfigFile) ([]*migrate.Job, 
 		s.reportRestart()
 		s.addExtensions(file.Services[s.From])
 		s.reportSecrets()
+		s.ReportMesosVariables()
 		s.Notes = append(s.Notes, p.shared.Notes...)
 	}
 	return jobsOf(services), nil

@@ -89,7 +89,6 @@ func (p *project) translate() ([]*migrate.Job, error) {
 		s.avoidOverlap()
 		s.reportQuoted()
 		s.reportSecrets()
-		s.ReportMesosVariables()
 	}
 	reportPortConflicts(services)
 	for _, s := range services {

@@ -110,6 +110,9 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		if p := pendingOf(v, next); p != nil && !p.Fits {
 			return "its replacement " + p.Summary
 		}
+		if next.QuickFailures > 0 {
+			return "its replacement has failed, and is retried: `perigee explain " + t.Job + "` says why"
+		}
 		return "its replacement waits for an agent"
 	case !next.Ready && next.CheckFailure() != "":
 		return "its replacement runs on " + next.Host + ", but " + next.CheckFailure()

@@ -90,3 +90,15 @@ func TestRedeploy_RestoresACopyInTheMirror(t *testing.T) {
 	w.mustCLI("", "redeploy", shop)
 	require.Equal(t, &api.SourceReport{Readable: 1}, w.checkSources())
 }
+
+func TestRedeploy_FailsIfItRepairsNothing(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, s := begin(t).withSourceChecks(), newStore(t)
+		w.put(shop, batchUsing(artifacts(s.URL+"/a?Expires=4000000000&Signature=x")))
+		bubble.Advance(time.Minute)
+		s.setStatus("/a", http.StatusForbidden)
+		code, _, errs := w.runCLI("", "redeploy", shop)
+		require.Equal(t, 1, code, errs)
+		require.Regexp(t, "(?s)deploy it with s3://.*is still gone", errs)
+	})
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/internal/urlexpiry"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -41,17 +42,18 @@ func Attention(v *engine.View, specs *directory.Specs, job *record.Job) []api.At
 // remedy returns "" if the problem's own text has one.
 func remedy(job *record.Job, s source, loss Outcome) string {
 	_, hasTag := registry.Tagged(s.image)
+	_, isPresigned := urlexpiry.Of(s.location)
 	switch {
 	case loss == notGranted:
 		return ""
 	case loss == denied && strings.HasPrefix(s.location, "s3:"):
 		return "upload it again, or ask an operator to check the scheduler's access to the bucket"
-	case loss == denied:
+	case loss == denied && !isPresigned:
 		return fmt.Sprintf("restore it or its permissions, or store a login with `perigee secret set %s/logins %s=-`",
 			api.JobKey(job.Key).Team(), s.store)
 	case s.deploy != job.Deploy:
 		return fmt.Sprintf("complete deploy %d, since only the instances of deploy %d need it", job.Deploy, s.deploy)
-	case loss == expired:
+	case loss == expired, loss == denied:
 		return "deploy it with s3://, or another URL that does not expire"
 	case !s.isImage():
 		return "upload it again, or deploy another build"
