@@ -9,16 +9,20 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/store/journal/memory"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
@@ -289,4 +293,84 @@ func TestSources_PlansShareTheWaitForAStore_AndNameTheLimit(t *testing.T) {
 		}
 		require.Equal(t, 2*time.Second, time.Since(began).Truncate(time.Second), "in fake time")
 	})
+}
+
+func TestSources_InBuckets(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s, storage := newStore(t), new(memory.Storage)
+		beginGranting := func(prefix string) *world {
+			grant, err := s3uri.NewGrant(s3uri.AllTeams, prefix)
+			require.NoError(t, err)
+			config := core.Config{Policy: admit.Policy{Buckets: s3uri.Grants{grant}}}
+			return beginWithConfig(t, storage, config, func(w *world) {
+				w.options.Presign = func(_ string, o s3uri.Object) (string, error) {
+					return s.URL + "/" + o.Key + "?signature=hunter2", nil
+				}
+			}).withSourceChecks()
+		}
+		w := beginGranting("s3://builds")
+		w.put(shop, batchUsing(artifacts("s3://builds/a")))
+		revision := w.engine.View().Job(shop).Revision
+		bubble.Advance(time.Minute)
+		for status, want := range map[int]string{http.StatusNotFound: "is gone", http.StatusForbidden: "is refused"} {
+			s.setStatus("/a", status)
+			require.NotContains(t, fmt.Sprint(w.checkSources()), "hunter2")
+			require.Contains(t, w.lostSource(shop), "s3://builds/a "+want)
+		}
+		s.setStatus("/a", 0)
+		require.Equal(t, &api.SourceReport{Readable: 1}, w.checkSources())
+		require.Equal(t, revision, w.engine.View().Job(shop).Revision, "checks fail no If-Match")
+
+		w.stop()
+		s.setStatus("/a", 0)
+		w = beginGranting("s3://other")
+		bubble.Advance(2 * time.Minute)
+		require.Contains(t, w.lostSource(shop), "is not granted")
+		require.Empty(t, s.setStatus("/a", 0))
+		w.stop()
+		w = beginGranting("s3://builds")
+		bubble.Advance(2 * time.Minute)
+		require.Empty(t, w.lostSource(shop))
+	})
+}
+
+func TestSources_ANewJobInheritsNoEarlierLoss(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, s := begin(t).withSourceChecks(), newStore(t)
+		w.put("web/test/old", batchUsing(artifacts(s.URL+"/a")))
+		bubble.Advance(time.Minute)
+		s.setStatus("/a", http.StatusNotFound)
+		bubble.Advance(overAnHour)
+		s.setStatus("/a", 0)
+		w.put(shop, batchUsing(artifacts(s.URL+"/a")))
+		bubble.Advance(time.Minute)
+		require.Empty(t, w.lostSource(shop))
+	})
+}
+
+func TestSources_ARateLimitWith403IsNoLoss(t *testing.T) {
+	for header, value := range map[string]string{"Retry-After": "600", "X-RateLimit-Remaining": "0"} {
+		bubble.RunSubtest(t, header, func(t *testing.T) {
+			var isLimited atomic.Bool
+			w, r := begin(t).withSourceChecks(), newFakeRegistry(t)
+			limiter := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+				if isLimited.Load() && req.URL.Path != "/v2/" {
+					w.Header().Set(header, value)
+					w.WriteHeader(http.StatusForbidden)
+					return
+				}
+				r.ServeHTTP(w, req)
+			})
+			images, files := bubble.NewServer(limiter), bubble.NewServer(limiter)
+			defer images.Close()
+			defer files.Close()
+			image := strings.TrimPrefix(images.URL, "http://") + "/site:prod"
+			w.put(shop, batchUsing(`"image":"`+image+`",`+artifacts(files.URL+"/a.pex")))
+			bubble.Advance(time.Minute)
+			isLimited.Store(true)
+			require.Equal(t, &api.SourceReport{Unknown: 2}, w.checkSources())
+			isLimited.Store(false)
+			require.Equal(t, &api.SourceReport{Unknown: 2}, w.checkSources(), "both stores get a pause")
+		})
+	}
 }

@@ -36,7 +36,9 @@ func judge(s source, old *record.SourceCheck, r result) *record.SourceCheck {
 	if old == nil && s.isImage() { // it was read when it was pinned
 		old = &record.SourceCheck{Id: s.id(), CheckedAt: s.deployedAt, WasReadable: true}
 	}
-	if r.at.IsZero() || r.at.UnixMilli() < old.GetCheckedAt() {
+	// Another job has lost it, and it may have been uploaded again for this deploy.
+	isEarlierLoss := old == nil && r.at.UnixMilli() < s.deployedAt && isLoss(r.outcome, r.wasReadable)
+	if r.at.IsZero() || r.at.UnixMilli() < old.GetCheckedAt() || isEarlierLoss {
 		return old
 	}
 	next := &record.SourceCheck{Id: s.id(), CheckedAt: r.at.UnixMilli()}

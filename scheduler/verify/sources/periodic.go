@@ -106,9 +106,10 @@ func (s *scanner) findDue(v *engine.View, jobs []jobTargets, now time.Time) (due
 			isOld := now.Sub(time.UnixMilli(check.GetCheckedAt())) >= checkInterval
 			// A login or grant that has not been tried since may be the repair.
 			mayBeRepaired := last.at.UnixMilli() < check.GetCheckedAt() && isAboutAccess(Outcome(check.GetLoss()))
+			hasLostGrant := last.at.IsZero() && t.lacksGrant() // fails each start, and its check sends no request
 			if isPending {
 				hasPending = true
-			} else if isOld || mayBeRepaired {
+			} else if isOld || mayBeRepaired || hasLostGrant {
 				byKey[t.key] = dueTarget{t, check.GetCheckedAt()}
 			}
 		}

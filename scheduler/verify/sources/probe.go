@@ -9,13 +9,14 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/internal/urlexpiry"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
 
-// A store that responds with 429 gets no checks for the time in Retry-After, within these bounds.
+// A store that limits requests gets no checks for the time in Retry-After, within these bounds.
 const (
 	minPause     = time.Minute
 	defaultPause = 10 * time.Minute
@@ -52,6 +53,9 @@ func (p prober) targetOf(v *engine.View, job string, s source) target {
 	return t
 }
 
+// lacksGrant reports whether the job's team may not read an object in a bucket. Only then does its key have a login.
+func (t target) lacksGrant() bool { return s3uri.Is(t.location) && t.key.artifactLogin != "" }
+
 func (t target) artifactSpec() *api.Spec {
 	return &api.Spec{Job: t.job, Artifacts: []api.Artifact{{URI: t.location}}}
 }
@@ -78,7 +82,7 @@ func (p prober) probeImage(ctx context.Context, t target) result {
 		return result{outcome: readable}
 	case !isRequestError:
 		return result{}
-	case failure.Status == http.StatusTooManyRequests:
+	case isRateLimit(failure.Status, failure.Header):
 		return result{retryAfter: pauseFor(failure.Header)}
 	case failure.Class == retry.Missing && failure.Header != nil:
 		return result{outcome: gone, detail: registry.ErrGone.Error()}
@@ -95,6 +99,8 @@ func (p prober) probeArtifact(ctx context.Context, v *engine.View, t target) res
 	switch {
 	case err == nil:
 		return result{outcome: readable}
+	case response.retryAfter > 0:
+		return result{retryAfter: response.retryAfter}
 	case errors.Is(err, resolve.ErrArtifactGone):
 		return result{outcome: gone, detail: err.Error()}
 	case errors.Is(err, resolve.ErrArtifactNotGranted):
@@ -105,10 +111,10 @@ func (p prober) probeArtifact(ctx context.Context, v *engine.View, t target) res
 		}
 		return result{outcome: denied, detail: "is refused: its store returned " + strconv.Itoa(response.status)}
 	}
-	return result{retryAfter: response.retryAfter}
+	return result{}
 }
 
-// statusRecorder keeps the last status of one check, and the pause that a 429 asks for.
+// statusRecorder keeps the last status of one check, and the pause that a rate limit asks for.
 type statusRecorder struct {
 	next       http.RoundTripper
 	status     int
@@ -122,10 +128,16 @@ func (t *statusRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	t.status = resp.StatusCode
-	if t.status == http.StatusTooManyRequests {
+	if isRateLimit(t.status, resp.Header) {
 		t.retryAfter = pauseFor(resp.Header)
 	}
 	return resp, nil
+}
+
+// isRateLimit reports whether a response asks for fewer requests. Some stores use 403 for that.
+func isRateLimit(status int, header http.Header) bool {
+	namesLimit := header.Get("Retry-After") != "" || header.Get("X-RateLimit-Remaining") == "0"
+	return status == http.StatusTooManyRequests || status == http.StatusForbidden && namesLimit
 }
 
 func pauseFor(header http.Header) time.Duration {
