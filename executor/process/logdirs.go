@@ -41,7 +41,28 @@ func (o LogOptions) openDir(name string) (*os.Root, error) {
 	if err := o.checkDir(name); err != nil {
 		return nil, err
 	}
-	return o.Sandbox.OpenRoot(name)
+	if name == "." {
+		return o.Sandbox.OpenRoot(name)
+	}
+	parent, err := o.openDir(path.Dir(name))
+	if err != nil {
+		return nil, err
+	}
+	defer parent.Close()
+	return openSubdir(parent, path.Base(name))
+}
+
+// openSubdir opens an entry of a directory, unless the task has just replaced it with a link or a file.
+func openSubdir(parent *os.Root, name string) (*os.Root, error) {
+	dir, err := parent.OpenRoot(name + "/.") // without the dot, a named pipe would block
+	if err != nil {
+		return nil, err
+	}
+	if opened, err := dir.Stat("."); err != nil || !hasFile(parent, name, opened) {
+		dir.Close()
+		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOTDIR}
+	}
+	return dir, nil
 }
 
 func (o LogOptions) checkDir(name string) error {

@@ -4,10 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 )
 
 // fullDisk accepts a number of bytes and then fails until it is emptied.
@@ -105,4 +107,45 @@ func TestLogFile_LastLine(t *testing.T) {
 	require.Equal(t, "ImportError: no", f.tail.quote().Text)
 	f.write([]byte(strings.Repeat("y", 300)))
 	require.Equal(t, "…"+strings.Repeat("y", 200), f.tail.quote().Text)
+}
+
+func TestLogFile_RepairCopiesAtMostTheSizeLimit(t *testing.T) {
+	t.Parallel()
+	f, dir := newLogFile(t, 1000, 2)
+	f.write([]byte("before\n"))
+	require.NoError(t, os.Truncate(dir+"/stdout", 1<<20))
+	require.NoError(t, os.Remove(dir+"/stdout"))
+	require.NoError(t, os.RemoveAll(dir+"/.parts"))
+	require.NoError(t, f.close())
+	require.LessOrEqual(t, len(read(t, dir, "stdout")), 1000)
+	require.Contains(t, read(t, dir, "stdout"), "before\n")
+}
+
+func TestLogDirs_FollowNoLinkThatAppearsMeanwhile(t *testing.T) {
+	t.Parallel()
+	o, dir := logOptions(t, 1000, 2)
+	require.NoError(t, os.MkdirAll(dir+"/logs/hook", 0o755))
+	require.NoError(t, os.MkdirAll(dir+"/other/hook", 0o755))
+	require.NoError(t, os.Symlink("other", dir+"/link"))
+	var swapper sync.WaitGroup
+	t.Cleanup(swapper.Wait)
+	swapper.Go(func() {
+		for t.Context().Err() == nil {
+			_ = unix.Renameat2(unix.AT_FDCWD, dir+"/logs", unix.AT_FDCWD, dir+"/link", unix.RENAME_EXCHANGE)
+		}
+	})
+	for range 5000 {
+		if opened, err := o.openDir("logs/hook"); err == nil {
+			require.False(t, o.leadsTo("other/hook", opened))
+			opened.Close()
+		}
+	}
+}
+
+func TestLogDirs_DoNotWaitForANamedPipe(t *testing.T) {
+	t.Parallel()
+	o, dir := logOptions(t, 1000, 2)
+	require.NoError(t, unix.Mkfifo(dir+"/logs", 0o600))
+	_, err := openSubdir(o.Sandbox, "logs")
+	require.ErrorIs(t, err, syscall.ENOTDIR)
 }

@@ -99,9 +99,10 @@ func (f *logFile) rewrite() error {
 		return err
 	}
 	defer old.Close()
+	content := io.NewSectionReader(old, 0, max(size, f.Size)) // the task can give its file any size
 	buffer := make([]byte, copyBufferSize)
 	for offset := int64(0); ; {
-		n, err := old.ReadAt(buffer, offset)
+		n, err := content.ReadAt(buffer, offset)
 		f.append(buffer[:n])
 		offset += int64(n)
 		if errors.Is(err, io.EOF) {
