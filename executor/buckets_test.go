@@ -67,3 +67,20 @@ func TestBuckets_GrantIsCheckedInAReusedContainer(t *testing.T) {
 	r.launchNext(run("task-3", "s3://builds/app"))
 	require.Contains(t, r.awaitEnd("task-3").Message, "is not granted")
 }
+
+func TestBuckets_AFailureQuotesNoSignedURL(t *testing.T) {
+	t.Parallel()
+	store := serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	scheduler := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == api.SecretsPath {
+			_ = json.NewEncoder(w).Encode(api.TaskSecrets{BucketsGranted: true})
+		} else {
+			_ = json.NewEncoder(w).Encode(api.SignedDownload{URL: store.URL + "/app?signature=hunter2"})
+		}
+	})
+	d := withArtifact("./app", api.Artifact{URI: "s3://builds/app", SHA256: digest(bucketScript)})
+	d.Key = "the key"
+	message := start(t, d, withSchedulers(scheduler.URL)).await("FAILED").Message
+	require.Contains(t, message, "s3://builds/app")
+	require.NotContains(t, message, store.URL+"/app")
+}
