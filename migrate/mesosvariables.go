@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -12,6 +13,12 @@ import (
 var mesosVariable = lazyregexp.New(`\$\{?(LIBPROCESS_(?:IP|PORT)|MESOS_(?:AGENT_ENDPOINT|ALLOCATION_ROLE|CHECKPOINT|` +
 	`CONTAINER_(?:IP|NAME)|DIRECTORY|EXECUTOR_(?:ID|AUTHENTICATION_TOKEN|SHUTDOWN_GRACE_PERIOD)|FRAMEWORK_ID|` +
 	`HTTP_COMMAND_EXECUTOR|NATIVE_(?:JAVA_)?LIBRARY|RECOVERY_TIMEOUT|SLAVE_P?ID|SUBSCRIPTION_BACKOFF_MAX))\b`)
+
+// These match shell code in JSON: the start of ${NAME:-default}, and NAME=value.
+var (
+	useWithDefault  = lazyregexp.New(`\$\{\w+:?[-=]`)
+	shellAssignment = lazyregexp.New(`((?:LIBPROCESS|MESOS)_\w+)=((?:\\"|[^\s;"\\])*)`)
+)
 
 // mesosVariableAdvice has the closest replacements of these variables.
 var mesosVariableAdvice = map[string]string{
@@ -31,9 +38,9 @@ func (j *Job) ReportMesosVariables() {
 		return // writing the file reports the error
 	}
 	var reported []string
-	for _, match := range mesosVariable().FindAllSubmatch(text, -1) {
+	for _, match := range mesosVariable().FindAllSubmatch(useWithDefault().ReplaceAll(text, nil), -1) {
 		name := string(match[1])
-		if slices.Contains(reported, name) || setsVariable(j.Spec, name) {
+		if slices.Contains(reported, name) || setsVariable(j.Spec, name) || assignsVariable(text, name) {
 			continue
 		}
 		reported = append(reported, name)
@@ -47,4 +54,11 @@ func setsVariable(s *api.Spec, name string) bool {
 	_, isTemplate := s.EnvTemplates[name]
 	isFromAgent := name == "LIBPROCESS_IP" && s.NetworkMode() == api.NetworkHost
 	return isLiteral || isTemplate || isFromAgent
+}
+
+// assignsVariable reports whether a command in a spec's JSON sets a variable, and does not just pass it on.
+func assignsVariable(spec []byte, name string) bool {
+	return slices.ContainsFunc(shellAssignment().FindAllSubmatch(spec, -1), func(match [][]byte) bool {
+		return string(match[1]) == name && !bytes.Contains(useWithDefault().ReplaceAll(match[2], nil), match[1])
+	})
 }

@@ -19,6 +19,11 @@ func TestReportMesosVariables(t *testing.T) {
 		{api.Spec{Args: []string{"-c", "echo ${MESOS_SLAVE_ID} $MESOS_SLAVE_ID"}}, []string{"$MESOS_SLAVE_ID"}},
 		{api.Spec{Sidecars: []api.Sidecar{{Command: "ls $MESOS_DIRECTORY"}}}, []string{"$MESOS_DIRECTORY"}},
 		{api.Spec{Command: "serve $LIBPROCESS_PORT", Env: map[string]string{"LIBPROCESS_PORT": "1"}}, nil},
+		{api.Spec{Command: "export LIBPROCESS_PORT=$PORT1; serve $LIBPROCESS_PORT"}, nil},
+		{api.Spec{Command: "cd app\nLIBPROCESS_PORT=1\nserve $LIBPROCESS_PORT"}, nil},
+		{api.Spec{Command: "cd ${MESOS_DIRECTORY:-.}"}, nil},
+		{api.Spec{Command: "cd ${MESOS_DIRECTORY:-.}; ls $MESOS_DIRECTORY"}, []string{"$MESOS_DIRECTORY"}},
+		{api.Spec{Command: `env MESOS_SLAVE_ID="$MESOS_SLAVE_ID" serve`}, []string{"$MESOS_SLAVE_ID"}},
 	} {
 		j := &Job{Spec: &c.spec}
 		j.ReportMesosVariables()

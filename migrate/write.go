@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Job is a job of the old scheduler.
@@ -131,10 +132,14 @@ func uniqueFileName(j *Job, maxRank int, taken map[string]string) string {
 // checksumField is the job file field with the URL of an artifact's checksum.
 const checksumField = "sha256_from"
 
+// buildExtension matches the end of a URL that names a build, as /app.zip, ?file=app.zip and &extension=zip do.
+var buildExtension = lazyregexp.New(`[.=](?:tar|t?gz|t?bz2|t?xz|zip|[jw]ar|pex|sh|py)$`)
+
 // checksumURL returns the URL of the file with an artifact's checksum. It keeps the query, which may have a token.
 func checksumURL(uri string) string {
 	pathEnd := strings.IndexAny(uri, "?#")
-	if pathEnd < 0 {
+	isNamedInQuery := pathEnd >= 0 && buildExtension().MatchString(uri) && !buildExtension().MatchString(uri[:pathEnd])
+	if pathEnd < 0 || isNamedInQuery {
 		pathEnd = len(uri)
 	}
 	return uri[:pathEnd] + ".sha256" + uri[pathEnd:]
