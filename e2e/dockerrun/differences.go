@@ -193,6 +193,8 @@ func allowsMounts(m mismatch) bool {
 		return m.here != absent
 	case m.adds("mount /tmp"):
 		return m.Spec.ReadOnlyRoot
+	case m.adds("mount /proc/interrupts"): // Docker 28 masks it too
+		return true
 	case m.is("mount /dev/shm"):
 		return m.here == "[rw nosuid nodev]" && (m.usesMesos() || m.Spec.ShmSize != 0)
 	case m.is("mount /sys/fs/cgroup"):
