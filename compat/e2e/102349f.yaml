@@ -22,6 +22,56 @@
 - {<<: *host-directory, test: e2e TestDockerRun/18}
 - {<<: *host-directory, test: e2e TestDockerRun/19}
 
+- &interrupts
+  test: e2e TestDockerRun/1
+  at: dockerrun_test.go:123
+  error: "mount /proc/interrupts: (absent) with docker run"
+  logs: ["dockerrun_test.go:115"]
+  cause: wrong result
+  reason: Tasks could read this file, which Docker 28 masks, unlike the Docker of the test.
+- {<<: *interrupts, test: e2e TestDockerRun/2}
+- {<<: *interrupts, test: e2e TestDockerRun/3}
+- {<<: *interrupts, test: e2e TestDockerRun/4}
+- {<<: *interrupts, test: e2e TestDockerRun/5}
+- {<<: *interrupts, test: e2e TestDockerRun/6}
+- {<<: *interrupts, test: e2e TestDockerRun/7}
+- {<<: *interrupts, test: e2e TestDockerRun/8}
+- {<<: *interrupts, test: e2e TestDockerRun/9}
+- {<<: *interrupts, test: e2e TestDockerRun/10}
+- {<<: *interrupts, test: e2e TestDockerRun/11}
+- {<<: *interrupts, test: e2e TestDockerRun/12}
+- {<<: *interrupts, test: e2e TestDockerRun/13}
+- {<<: *interrupts, test: e2e TestDockerRun/14}
+- {<<: *interrupts, test: e2e TestDockerRun/15}
+- {<<: *interrupts, test: e2e TestDockerRun/16}
+- {<<: *interrupts, test: e2e TestDockerRun/17}
+- {<<: *interrupts, test: e2e TestDockerRun/18}
+- {<<: *interrupts, test: e2e TestDockerRun/19}
+- {<<: *interrupts, test: e2e TestDockerRun/20}
+
+- &agent-ip
+  test: e2e TestDockerRun/1
+  at: dockerrun_test.go:123
+  error: "env LIBPROCESS_IP: (absent) with docker run"
+  logs: ["dockerrun_test.go:115"]
+  cause: wrong result
+  reason: Tasks in the network of the host lacked this variable, which Mesos gives to its own tasks.
+- {<<: *agent-ip, test: e2e TestDockerRun/2}
+- {<<: *agent-ip, test: e2e TestDockerRun/3}
+- {<<: *agent-ip, test: e2e TestDockerRun/4}
+- {<<: *agent-ip, test: e2e TestDockerRun/5}
+- {<<: *agent-ip, test: e2e TestDockerRun/6}
+- {<<: *agent-ip, test: e2e TestDockerRun/8}
+- {<<: *agent-ip, test: e2e TestDockerRun/9}
+- {<<: *agent-ip, test: e2e TestDockerRun/10}
+- {<<: *agent-ip, test: e2e TestDockerRun/13}
+- {<<: *agent-ip, test: e2e TestDockerRun/14}
+- {<<: *agent-ip, test: e2e TestDockerRun/15}
+- {<<: *agent-ip, test: e2e TestDockerRun/16}
+- {<<: *agent-ip, test: e2e TestDockerRun/18}
+- {<<: *agent-ip, test: e2e TestDockerRun/19}
+- {<<: *agent-ip, test: e2e TestDockerRun/20}
+
 - &layer-in-cache
   test: e2e TestContainers_OfMesos/SecretsInTheImage
   at: containers_secrets_test.go:51

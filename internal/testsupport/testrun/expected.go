@@ -32,7 +32,7 @@ type expectedFailure struct {
 	Cause  string // one of allowedCauses
 	Reason string
 	// Logs is set for a test that fails with Errorf, whose output looks like that of Logf. It has the FILE:LINE of each
-	// Logf. All other messages must match At and Error.
+	// Logf. All other messages must match At and Error of one of the test's entries.
 	Logs []string
 	// Endless replaces Test, At and Error for a test that would retry until its timeout. scripts/test-released skips it.
 	Endless string
@@ -70,17 +70,19 @@ func (e expectedFailure) matches(assertion string) bool {
 // testMessage matches the first line of a message of Logf or Errorf.
 var testMessage = regexp.MustCompile(`(?m)^ +(\w+\.go:\d+): (.*)`)
 
-func (e expectedFailure) matchesMessages(output string) bool {
-	found := false
+// matchMessages reports whether each entry has a message in a test's output, and each message an entry.
+func matchMessages(entries []expectedFailure, output string) bool {
+	found := map[int]bool{}
 	for _, m := range testMessage.FindAllStringSubmatch(output, -1) {
 		at, message := m[1], m[2]
-		if at == e.At && strings.Contains(message, e.Error) {
-			found = true
-		} else if !slices.Contains(e.Logs, at) {
+		matches := func(e expectedFailure) bool { return at == e.At && strings.Contains(message, e.Error) }
+		if i := slices.IndexFunc(entries, matches); i >= 0 {
+			found[i] = true
+		} else if !slices.Contains(entries[0].Logs, at) {
 			return false
 		}
 	}
-	return found
+	return len(found) == len(entries)
 }
 
 // failedAssertion matches a report of testify, whose further lines are indented with spaces and a tab.
@@ -162,7 +164,7 @@ func (r *report) excuse(expected []expectedFailure) {
 // failedOnlyAt reports whether the test's failed assertions are those of the entries, in their order.
 func (r result) failedOnlyAt(entries []expectedFailure) bool {
 	if len(entries[0].Logs) > 0 {
-		return entries[0].matchesMessages(r.output) && !r.hasOwnFailure()
+		return matchMessages(entries, r.output) && !r.hasOwnFailure()
 	}
 	assertions := failedAssertion.FindAllString(r.output, -1)
 	return slices.EqualFunc(entries, assertions, expectedFailure.matches) && !abnormalEnd.MatchString(r.output)

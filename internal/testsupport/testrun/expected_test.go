@@ -30,6 +30,7 @@ func TestJudgeRelease(t *testing.T) {
 	)
 	intermittent := strings.Replace(entry, "}", ", intermittent: true}", 1)
 	withLogs := strings.Replace(entry, "}", `, logs: ["a_test.go:5"]}`, 1)
+	twoErrors := withLogs + "\n" + strings.Replace(withLogs, ":7", ":9", 1)
 	ran := func(test, action, output string) []event {
 		return []event{{Action: "run", Test: test}, {Action: "output", Test: test, Output: output},
 			{Action: action, Test: test}}
@@ -48,6 +49,8 @@ func TestJudgeRelease(t *testing.T) {
 		"not selected":              {entry, []string{"-run", "TestC"}, passed("TestC"), true},
 		"Errorf":                    {withLogs, nil, failed(errorf, ""), true},
 		"another Errorf":            {withLogs, nil, failed(errorf+"    a_test.go:9: no WHAT\n", ""), false},
+		"two kinds of Errorf":       {twoErrors, nil, failed(errorf+"    a_test.go:9: no WHAT\n", ""), true},
+		"only one of them":          {twoErrors, nil, failed(errorf, ""), false},
 		"endless":                   {"- {endless: e2e TestA, cause: wrong result, reason: waits}", nil, passed("TestC"), true},
 		"not listed":                {"", nil, failed(assertion, ""), false},
 		"another line":              {entry, nil, failed(strings.Replace(assertion, ":7", ":70", 1), ""), false},
