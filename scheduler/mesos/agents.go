@@ -216,8 +216,9 @@ func coreAgent(a *master.Response_GetAgents_Agent, f FrameworkOptions) placement
 func reservingRole(all []mesos.Resource, left placement.Amounts, ours string) string {
 	for i := range all {
 		r := &all[i]
-		isExhausted := r.Name == "cpus" && left.CPUs == 0 || r.Name == "mem" && left.Memory == 0
-		if isExhausted && !isAllocatable(r, ours) {
+		leavesNoCPUs := r.Name == "cpus" && left.CPUs == 0
+		leavesNoMemory := r.Name == "mem" && left.Memory == 0
+		if (leavesNoCPUs || leavesNoMemory) && !isAllocatable(r, ours) {
 			return reservedFor(r)
 		}
 	}
