@@ -72,6 +72,8 @@ const (
 	AttentionRunFailed      AttentionReason = "run_failed"    // a run failed, and no later one has succeeded
 	AttentionGroupFailed    AttentionReason = "group_failed"  // a build or backfill has failed runs
 	AttentionRunMissed      AttentionReason = "run_missed"    // a scheduled run was not started
+	// a workflow's teardown has failed, so the resources of its run may remain
+	AttentionTeardownFailed AttentionReason = "teardown_failed"
 	// a workflow run waits for an upstream run that will not start automatically
 	AttentionRunBlocked        AttentionReason = "run_blocked"
 	AttentionRunLate           AttentionReason = "run_late"           // no run succeeded within schedule.succeed_within

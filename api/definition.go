@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"maps"
 	"strconv"
 	"time"
 )
@@ -57,6 +58,11 @@ type Definition struct {
 	NeedsProcessSettings bool `json:"JOB,omitempty"`
 	// NeedsChecks does the same, through "host", for an executor without readiness checks, gRPC and port numbers.
 	NeedsChecks bool `json:"HOST,omitempty"`
+	// Workflow is nil unless the run is a task of a workflow.
+	Workflow *WorkflowContext `json:"workflow,omitempty"`
+	// HasTeardowns is set for all tasks of a workflow with teardowns. They report their values however they end. An
+	// executor that cannot do so takes this key for "run", and rejects the definition.
+	HasTeardowns bool `json:"RUN,omitempty"`
 	// Spec of the deploy, with defaults filled in.
 	Spec Spec `json:"spec"`
 }
@@ -122,6 +128,7 @@ func (d *Definition) Variables(sandbox string) map[string]string {
 		env["PERIGEE_MEMORY_MIB"] = strconv.FormatInt(int64(r.Memory/MiB), 10)
 		env["PERIGEE_GPUS"] = strconv.Itoa(r.GPUs)
 	}
+	maps.Copy(env, d.Workflow.variables())
 	bridge := d.Spec.NetworkMode() == NetworkBridge
 	for name, port := range d.Ports {
 		env["PORT_"+toEnvName(name)] = number(d.Spec.ListenPort(name, port))

@@ -17,6 +17,9 @@ type WorkflowTask struct {
 	Needs []string `json:"needs,omitempty" otherwise:"depends_on,dependencies,requires,upstream" mask:"none"`
 	// how its upstream tasks must have ended; succeeded by default
 	When When `json:"when,omitempty" otherwise:"trigger_rule"`
+	// Makes this a teardown of the named tasks. If any of them has started, it runs once they and their downstream
+	// tasks have exited, even after a failure, a timeout or a cancel.
+	Undoes []string `json:"undoes,omitempty" otherwise:"teardown,setups,as_teardown,undo" mask:"none"`
 	// Batch job of the same team and stage that the task runs. That job supplies all other fields, except `retries` and
 	// `priority`.
 	Run string `json:"run,omitempty" mask:"none"`
@@ -86,12 +89,12 @@ func SplitSource(from string) (scope, name string) {
 	return scope, name
 }
 
-// AllNeeds returns the task's direct dependencies, sorted: Needs, and the tasks whose values it takes.
+// AllNeeds returns the dependencies that the task names, sorted: Needs, Undoes, and the tasks whose values it takes.
 func (t *WorkflowTask) AllNeeds() []string {
 	if t == nil {
 		return nil
 	}
-	needs := slices.Clone(t.Needs)
+	needs := slices.Concat(t.Needs, t.Undoes)
 	for _, from := range t.sources() {
 		if scope, _ := SplitSource(from); scope != FromInterval && scope != FromParameters && scope != FromItem {
 			needs = append(needs, scope)
@@ -175,11 +178,13 @@ func (s *Spec) Programs() iter.Seq2[string, *Spec] {
 
 // TaskNames returns the names of a workflow's tasks in topological order, and otherwise sorted. Tasks in a cycle are
 // omitted.
-func (s *Spec) TaskNames() []string {
+func (s *Spec) TaskNames() []string { return topologicalOrder(s.TaskUpstreams()) }
+
+func topologicalOrder(upstreams map[string][]string) []string {
 	dependents, inDegree := map[string][]string{}, map[string]int{}
 	var ready []string
-	for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
-		needs := s.Tasks[name].AllNeeds()
+	for _, name := range slices.Sorted(maps.Keys(upstreams)) {
+		needs := upstreams[name]
 		if inDegree[name] = len(needs); len(needs) == 0 {
 			ready = append(ready, name)
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"maps"
 	"path"
 	"reflect"
@@ -61,6 +62,9 @@ func (p *problems) checkWorkflow(parser *constraint.Parser, s Spec) {
 		if p.isFull() {
 			return
 		}
+	}
+	if n := len(s.Teardowns()); n > maxTeardowns {
+		p.add("tasks", n, "has %d teardowns, and at most %d are allowed: let one undo several tasks", n, maxTeardowns)
 	}
 	p.checkCycles(&s)
 	p.checkSize(s)
@@ -133,6 +137,7 @@ func (p *problems) checkTask(parser *constraint.Parser, s *Spec, name string) {
 			"depends on the tasks before this one, and it has none: it could never start, or would always")
 	}
 	p.checkInputs(s, at, t)
+	p.checkTeardown(s, at, t)
 	if t.Pool != "" && !isJobPart(t.Pool) {
 		p.add(at+".pool", t.Pool, "%q is not a pool: it must be 1 to 63 lower-case letters, digits and inner hyphens",
 			strict.Shorten(t.Pool))
@@ -256,6 +261,7 @@ func (p *problems) checkSource(s *Spec, at string, t *WorkflowTask, from string)
 // each task and each dependency once.
 func (p *problems) checkCycles(s *Spec) {
 	const acyclic = -1
+	upstreams := s.TaskUpstreams()
 	var stack []string
 	depth := map[string]int{} // position in stack, or acyclic
 	var findCycle func(name string) []string
@@ -267,7 +273,7 @@ func (p *problems) checkCycles(s *Spec) {
 			return nil
 		}
 		depth[name], stack = len(stack), append(stack, name)
-		for _, need := range s.Tasks[name].AllNeeds() {
+		for _, need := range upstreams[name] {
 			if cycle := findCycle(need); cycle != nil {
 				return cycle
 			}
@@ -278,8 +284,19 @@ func (p *problems) checkCycles(s *Spec) {
 	for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
 		if cycle := findCycle(name); cycle != nil {
 			at := strict.Join("tasks", cycle[0]) + ".needs"
-			p.add(at, nil, "the tasks need each other: %s", strings.Join(cycle, " needs "))
+			p.add(at, nil, "the tasks need each other: %s%s", strings.Join(cycle, " needs "), s.cycleHint(cycle))
 			return
 		}
 	}
+}
+
+// cycleHint explains the first dependency in a cycle that the job file does not name. It returns "" if there is none.
+func (s *Spec) cycleHint(cycle []string) string {
+	for i, user := range cycle[1:] {
+		if teardown := cycle[i]; !slices.Contains(s.Tasks[teardown].AllNeeds(), user) {
+			return fmt.Sprintf(". The teardown %s waits for %s, which is downstream of a task that it undoes: "+
+				"add %[1]s to the needs of %[2]s", teardown, user)
+		}
+	}
+	return ""
 }

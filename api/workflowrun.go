@@ -22,10 +22,11 @@ func (r *WorkflowRun) DueAt() time.Time {
 
 // TaskProgress is the state of a workflow task in one workflow run.
 type TaskProgress struct {
-	Name  string   `json:"name"`            // name of the task
-	Job   string   `json:"job"`             // job that the task runs, as team/stage/name
-	Needs []string `json:"needs,omitempty"` // its upstream tasks
-	When  When     `json:"when,omitempty"`  // how the upstream tasks must have ended
+	Name   string   `json:"name"`             // name of the task
+	Job    string   `json:"job"`              // job that the task runs, as team/stage/name
+	Needs  []string `json:"needs,omitempty"`  // its upstream tasks
+	When   When     `json:"when,omitempty"`   // how the upstream tasks must have ended
+	Undoes []string `json:"undoes,omitempty"` // for a teardown, the tasks that it undoes
 	// State of the task: waiting, running, succeeded, failed, cancelled, skipped or upstream_failed.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"` // why the task is in its state, for people

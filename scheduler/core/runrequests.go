@@ -144,7 +144,10 @@ func (op CancelRuns) apply(rq *requests) (Result, *Error) {
 }
 
 // CancelRun cancels a run.
-type CancelRun struct{ Job, Run string }
+type CancelRun struct {
+	Job, Run      string
+	SkipTeardowns bool // also stop the teardowns of a workflow's run
+}
 
 func (CancelRun) cost() int                       { return 1 }
 func (op CancelRun) subject(rq *requests) subject { return rq.runSubject(op.Job, op.Run) }

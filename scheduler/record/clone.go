@@ -55,6 +55,8 @@ func (r *Run) Copy() *Run {
 		ChildRuns: r.ChildRuns, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt,
 		CountsFor: r.CountsFor, Blocked: r.Blocked,
 		Stayed: r.Stayed, AwaitsSlot: r.AwaitsSlot, CopyPause: r.CopyPause,
+		FirstRun: r.FirstRun, SkipTeardowns: r.SkipTeardowns, Replaced: r.Replaced, Launched: r.Launched,
+		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime,
 	}
 	c.unknownFields = r.unknownFields
 	return c

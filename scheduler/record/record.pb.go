@@ -3613,11 +3613,17 @@ type Run struct {
 	Zone             string          `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`                                             // IANA time zone of the interval
 	Progress         *Progress       `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`                                     // unset until it begins, and if an earlier version ran it
 	TimedOutAt       int64           `protobuf:"varint,53,opt,name=timed_out_at,proto3" json:"timed_out_at,omitempty"`
-	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`         // while it waits: its dependency cannot be met without user action
-	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`   // for a manual run of a cron: the due time that it stands for (Unix seconds)
-	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`           // its reason says why it cannot move to the newest deploy
-	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"` // a child run gave up its pool slot for a backoff, and has yet to get one again
-	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`   // of a workflow or update.before; unset unless a task was slow to copy its artifacts
+	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`                // while it waits: its dependency cannot be met without user action
+	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`          // for a manual run of a cron: the due time that it stands for (Unix seconds)
+	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`                  // its reason says why it cannot move to the newest deploy
+	FirstRun         string          `protobuf:"bytes,195,opt,name=first_run,proto3" json:"first_run,omitempty"`            // for a workflow's rerun: the run at the start of its chain
+	SkipTeardowns    bool            `protobuf:"varint,196,opt,name=skip_teardowns,proto3" json:"skip_teardowns,omitempty"` // its cancellation includes the teardowns
+	Replaced         bool            `protobuf:"varint,197,opt,name=replaced,proto3" json:"replaced,omitempty"`             // it was cancelled by overlap: replace
+	Launched         bool            `protobuf:"varint,198,opt,name=launched,proto3" json:"launched,omitempty"`             // for a child run in a workflow with teardowns: one of its ended tasks had reached an agent
+	StaleValues      bool            `protobuf:"varint,199,opt,name=stale_values,proto3" json:"stale_values,omitempty"`     // values are from an earlier attempt, and only for teardowns
+	EndedInTime      bool            `protobuf:"varint,200,opt,name=ended_in_time,proto3" json:"ended_in_time,omitempty"`   // a child run ended before its workflow's timeout, but reported that later
+	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"`        // a child run gave up its pool slot for a backoff, and has yet to get one again
+	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`          // of a workflow or update.before; unset unless a task was slow to copy its artifacts
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3946,6 +3952,48 @@ func (x *Run) GetStayed() bool {
 	return false
 }
 
+func (x *Run) GetFirstRun() string {
+	if x != nil {
+		return x.FirstRun
+	}
+	return ""
+}
+
+func (x *Run) GetSkipTeardowns() bool {
+	if x != nil {
+		return x.SkipTeardowns
+	}
+	return false
+}
+
+func (x *Run) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
+func (x *Run) GetLaunched() bool {
+	if x != nil {
+		return x.Launched
+	}
+	return false
+}
+
+func (x *Run) GetStaleValues() bool {
+	if x != nil {
+		return x.StaleValues
+	}
+	return false
+}
+
+func (x *Run) GetEndedInTime() bool {
+	if x != nil {
+		return x.EndedInTime
+	}
+	return false
+}
+
 func (x *Run) GetAwaitsSlot() bool {
 	if x != nil {
 		return x.AwaitsSlot
@@ -4142,6 +4190,7 @@ type Outcome struct {
 	Task          uint32                 `protobuf:"varint,1,opt,name=task,proto3" json:"task,omitempty"` // position among the sorted task names of the run's definition
 	State         OutcomeState           `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.OutcomeState" json:"state,omitempty"`
 	Stopped       bool                   `protobuf:"varint,3,opt,name=stopped,proto3" json:"stopped,omitempty"` // by the run's timeout
+	Overran       bool                   `protobuf:"varint,5,opt,name=overran,proto3" json:"overran,omitempty"` // it had not ended by the run's timeout
 	Detail        *OutcomeDetail         `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`    // left out if the record would be too large
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4194,6 +4243,13 @@ func (x *Outcome) GetState() OutcomeState {
 func (x *Outcome) GetStopped() bool {
 	if x != nil {
 		return x.Stopped
+	}
+	return false
+}
+
+func (x *Outcome) GetOverran() bool {
+	if x != nil {
+		return x.Overran
 	}
 	return false
 }
@@ -4397,8 +4453,13 @@ type Parent struct {
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"` // the workflow: team/stage/name
 	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"` // ID of the workflow's run
 	Task          string                 `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`
-	Item          uint32                 `protobuf:"varint,4,opt,name=item,proto3" json:"item,omitempty"`          // number of the task's item, from 1; 0 if it has none
-	ItemName      string                 `protobuf:"bytes,5,opt,name=item_name,proto3" json:"item_name,omitempty"` // the item, shortened and masked for display
+	Item          uint32                 `protobuf:"varint,4,opt,name=item,proto3" json:"item,omitempty"`                   // number of the task's item, from 1; 0 if it has none
+	ItemName      string                 `protobuf:"bytes,5,opt,name=item_name,proto3" json:"item_name,omitempty"`          // the item, shortened and masked for display
+	FirstRun      string                 `protobuf:"bytes,6,opt,name=first_run,proto3" json:"first_run,omitempty"`          // as in the workflow's run
+	HasTeardowns  bool                   `protobuf:"varint,7,opt,name=has_teardowns,proto3" json:"has_teardowns,omitempty"` // the workflow has
+	IsTeardown    bool                   `protobuf:"varint,8,opt,name=is_teardown,proto3" json:"is_teardown,omitempty"`
+	Outcome       string                 `protobuf:"bytes,9,opt,name=outcome,proto3" json:"outcome,omitempty"`            // for a handler or teardown: that of the workflow's run so far
+	FailedTasks   []string               `protobuf:"bytes,10,rep,name=failed_tasks,proto3" json:"failed_tasks,omitempty"` // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4468,6 +4529,41 @@ func (x *Parent) GetItemName() string {
 	return ""
 }
 
+func (x *Parent) GetFirstRun() string {
+	if x != nil {
+		return x.FirstRun
+	}
+	return ""
+}
+
+func (x *Parent) GetHasTeardowns() bool {
+	if x != nil {
+		return x.HasTeardowns
+	}
+	return false
+}
+
+func (x *Parent) GetIsTeardown() bool {
+	if x != nil {
+		return x.IsTeardown
+	}
+	return false
+}
+
+func (x *Parent) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *Parent) GetFailedTasks() []string {
+	if x != nil {
+		return x.FailedTasks
+	}
+	return nil
+}
+
 // ResolvedTask is a task that a workflow's run does not start any more: it ended in the run that this one repeats, a user has
 // marked it, or it could not start.
 type ResolvedTask struct {
@@ -4475,11 +4571,13 @@ type ResolvedTask struct {
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	State         RunState               `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`      // JSON of its output values
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`              // who has marked it
-	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`            // the run in which it ended
-	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"` // a mapped task without items: each of its values is an empty list
-	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`          // if the task still has to run its other items, state is unspecified
+	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`             // JSON of its output values
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                     // who has marked it
+	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                   // the run in which it ended
+	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"`        // a mapped task without items: each of its values is an empty list
+	Undone        bool                   `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`            // a teardown has run since the task ended or was marked
+	Outstanding   bool                   `protobuf:"varint,10,opt,name=outstanding,proto3" json:"outstanding,omitempty"` // a teardown that must run, since it did not succeed in an earlier run; state is unspecified
+	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                 // if the task still has to run its other items, state is unspecified
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4559,6 +4657,20 @@ func (x *ResolvedTask) GetRun() string {
 func (x *ResolvedTask) GetNoItems() bool {
 	if x != nil {
 		return x.NoItems
+	}
+	return false
+}
+
+func (x *ResolvedTask) GetUndone() bool {
+	if x != nil {
+		return x.Undone
+	}
+	return false
+}
+
+func (x *ResolvedTask) GetOutstanding() bool {
+	if x != nil {
+		return x.Outstanding
 	}
 	return false
 }
@@ -6582,7 +6694,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\x99\f\n" +
+	"signatures\"\xe7\r\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -6635,7 +6747,13 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"counts_for\x186 \x01(\x03R\n" +
 	"counts_for\x12\x16\n" +
-	"\x06stayed\x18Z \x01(\bR\x06stayed\x12 \n" +
+	"\x06stayed\x18Z \x01(\bR\x06stayed\x12\x1d\n" +
+	"\tfirst_run\x18\xc3\x01 \x01(\tR\tfirst_run\x12'\n" +
+	"\x0eskip_teardowns\x18\xc4\x01 \x01(\bR\x0eskip_teardowns\x12\x1b\n" +
+	"\breplaced\x18\xc5\x01 \x01(\bR\breplaced\x12\x1b\n" +
+	"\blaunched\x18\xc6\x01 \x01(\bR\blaunched\x12#\n" +
+	"\fstale_values\x18\xc7\x01 \x01(\bR\fstale_values\x12%\n" +
+	"\rended_in_time\x18\xc8\x01 \x01(\bR\rended_in_time\x12 \n" +
 	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x12=\n" +
 	"\n" +
 	"copy_pause\x18\xbe\x01 \x01(\v2\x1c.perigee.record.v1.CopyPauseR\n" +
@@ -6660,11 +6778,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05_gpus\"R\n" +
 	"\bProgress\x120\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x1a.perigee.record.v1.OutcomeR\x05tasks\x12\x14\n" +
-	"\x05final\x18\x02 \x01(\bR\x05final\"\xa8\x01\n" +
+	"\x05final\x18\x02 \x01(\bR\x05final\"\xc2\x01\n" +
 	"\aOutcome\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\rR\x04task\x125\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1f.perigee.record.v1.OutcomeStateR\x05state\x12\x18\n" +
-	"\astopped\x18\x03 \x01(\bR\astopped\x128\n" +
+	"\astopped\x18\x03 \x01(\bR\astopped\x12\x18\n" +
+	"\aoverran\x18\x05 \x01(\bR\aoverran\x128\n" +
 	"\x06detail\x18\x04 \x01(\v2 .perigee.record.v1.OutcomeDetailR\x06detail\"\xd2\x02\n" +
 	"\rOutcomeDetail\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
@@ -6685,13 +6804,19 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"FailedItem\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03run\x18\x03 \x01(\tR\x03run\"r\n" +
+	"\x03run\x18\x03 \x01(\tR\x03run\"\x96\x02\n" +
 	"\x06Parent\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x12\n" +
 	"\x04item\x18\x04 \x01(\rR\x04item\x12\x1c\n" +
-	"\titem_name\x18\x05 \x01(\tR\titem_name\"\xf5\x01\n" +
+	"\titem_name\x18\x05 \x01(\tR\titem_name\x12\x1c\n" +
+	"\tfirst_run\x18\x06 \x01(\tR\tfirst_run\x12$\n" +
+	"\rhas_teardowns\x18\a \x01(\bR\rhas_teardowns\x12 \n" +
+	"\vis_teardown\x18\b \x01(\bR\vis_teardown\x12\x18\n" +
+	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\"\n" +
+	"\ffailed_tasks\x18\n" +
+	" \x03(\tR\ffailed_tasks\"\xaf\x02\n" +
 	"\fResolvedTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
@@ -6699,7 +6824,10 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06values\x18\x04 \x01(\fR\x06values\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
 	"\x03run\x18\x06 \x01(\tR\x03run\x12\x1a\n" +
-	"\bno_items\x18\a \x01(\bR\bno_items\x120\n" +
+	"\bno_items\x18\a \x01(\bR\bno_items\x12\x16\n" +
+	"\x06undone\x18\t \x01(\bR\x06undone\x12 \n" +
+	"\voutstanding\x18\n" +
+	" \x01(\bR\voutstanding\x120\n" +
 	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04kept\"Q\n" +
 	"\tKeptItems\x12\x18\n" +
 	"\adigests\x18\x01 \x03(\x06R\adigests\x12\x16\n" +

@@ -25,12 +25,13 @@ const (
 
 // Results summarizes the finished runs of a job. Runs of a workflow's tasks count only through their workflow.
 type Results struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Last          *Result                `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`                  // the last run or run group that succeeded or was cancelled
-	Failures      []*FailureSet          `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`          // unresolved, oldest first; at most one for each group
-	SucceededAt   int64                  `protobuf:"varint,3,opt,name=succeeded_at,proto3" json:"succeeded_at,omitempty"` // last success of a scheduled job, apart from backfills and reruns of older intervals
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Last            *Result                `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`                         // the last run or run group that succeeded or was cancelled
+	Failures        []*FailureSet          `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`                 // unresolved, oldest first; at most one for each group
+	SucceededAt     int64                  `protobuf:"varint,3,opt,name=succeeded_at,proto3" json:"succeeded_at,omitempty"`        // last success of a scheduled job, apart from backfills and reruns of older intervals
+	FailedTeardowns []*FailedTeardown      `protobuf:"bytes,4,rep,name=failed_teardowns,proto3" json:"failed_teardowns,omitempty"` // oldest first
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Results) Reset() {
@@ -84,6 +85,90 @@ func (x *Results) GetSucceededAt() int64 {
 	return 0
 }
 
+func (x *Results) GetFailedTeardowns() []*FailedTeardown {
+	if x != nil {
+		return x.FailedTeardowns
+	}
+	return nil
+}
+
+// FailedTeardown is a teardown that has failed, and has not succeeded in a rerun or been marked since.
+type FailedTeardown struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FirstRun      string                 `protobuf:"bytes,1,opt,name=first_run,proto3" json:"first_run,omitempty"` // identifies the chain of reruns
+	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`             // in which it failed last
+	Task          string                 `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // shortened
+	FailedAt      int64                  `protobuf:"varint,5,opt,name=failed_at,proto3" json:"failed_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailedTeardown) Reset() {
+	*x = FailedTeardown{}
+	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedTeardown) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedTeardown) ProtoMessage() {}
+
+func (x *FailedTeardown) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedTeardown.ProtoReflect.Descriptor instead.
+func (*FailedTeardown) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FailedTeardown) GetFirstRun() string {
+	if x != nil {
+		return x.FirstRun
+	}
+	return ""
+}
+
+func (x *FailedTeardown) GetRun() string {
+	if x != nil {
+		return x.Run
+	}
+	return ""
+}
+
+func (x *FailedTeardown) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *FailedTeardown) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *FailedTeardown) GetFailedAt() int64 {
+	if x != nil {
+		return x.FailedAt
+	}
+	return 0
+}
+
 // Result is the end of a run or run group that did not fail.
 type Result struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -97,7 +182,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	mi := &file_scheduler_record_results_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -109,7 +194,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	mi := &file_scheduler_record_results_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -122,7 +207,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Result) GetRun() string {
@@ -167,7 +252,7 @@ type FailureSet struct {
 
 func (x *FailureSet) Reset() {
 	*x = FailureSet{}
-	mi := &file_scheduler_record_results_proto_msgTypes[2]
+	mi := &file_scheduler_record_results_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -179,7 +264,7 @@ func (x *FailureSet) String() string {
 func (*FailureSet) ProtoMessage() {}
 
 func (x *FailureSet) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[2]
+	mi := &file_scheduler_record_results_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -192,7 +277,7 @@ func (x *FailureSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailureSet.ProtoReflect.Descriptor instead.
 func (*FailureSet) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FailureSet) GetGroup() string {
@@ -248,7 +333,7 @@ type FailedRun struct {
 
 func (x *FailedRun) Reset() {
 	*x = FailedRun{}
-	mi := &file_scheduler_record_results_proto_msgTypes[3]
+	mi := &file_scheduler_record_results_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -260,7 +345,7 @@ func (x *FailedRun) String() string {
 func (*FailedRun) ProtoMessage() {}
 
 func (x *FailedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[3]
+	mi := &file_scheduler_record_results_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -273,7 +358,7 @@ func (x *FailedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedRun.ProtoReflect.Descriptor instead.
 func (*FailedRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FailedRun) GetId() string {
@@ -343,11 +428,18 @@ var File_scheduler_record_results_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_results_proto_rawDesc = "" +
 	"\n" +
-	"\x1escheduler/record/results.proto\x12\x11perigee.record.v1\"\x97\x01\n" +
+	"\x1escheduler/record/results.proto\x12\x11perigee.record.v1\"\xe6\x01\n" +
 	"\aResults\x12-\n" +
 	"\x04last\x18\x01 \x01(\v2\x19.perigee.record.v1.ResultR\x04last\x129\n" +
 	"\bfailures\x18\x02 \x03(\v2\x1d.perigee.record.v1.FailureSetR\bfailures\x12\"\n" +
-	"\fsucceeded_at\x18\x03 \x01(\x03R\fsucceeded_at\"j\n" +
+	"\fsucceeded_at\x18\x03 \x01(\x03R\fsucceeded_at\x12M\n" +
+	"\x10failed_teardowns\x18\x04 \x03(\v2!.perigee.record.v1.FailedTeardownR\x10failed_teardowns\"\x8a\x01\n" +
+	"\x0eFailedTeardown\x12\x1c\n" +
+	"\tfirst_run\x18\x01 \x01(\tR\tfirst_run\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
+	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tfailed_at\x18\x05 \x01(\x03R\tfailed_at\"j\n" +
 	"\x06Result\x12\x10\n" +
 	"\x03run\x18\x01 \x01(\tR\x03run\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x1c\n" +
@@ -387,22 +479,24 @@ func file_scheduler_record_results_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_results_proto_rawDescData
 }
 
-var file_scheduler_record_results_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_scheduler_record_results_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_scheduler_record_results_proto_goTypes = []any{
-	(*Results)(nil),    // 0: perigee.record.v1.Results
-	(*Result)(nil),     // 1: perigee.record.v1.Result
-	(*FailureSet)(nil), // 2: perigee.record.v1.FailureSet
-	(*FailedRun)(nil),  // 3: perigee.record.v1.FailedRun
+	(*Results)(nil),        // 0: perigee.record.v1.Results
+	(*FailedTeardown)(nil), // 1: perigee.record.v1.FailedTeardown
+	(*Result)(nil),         // 2: perigee.record.v1.Result
+	(*FailureSet)(nil),     // 3: perigee.record.v1.FailureSet
+	(*FailedRun)(nil),      // 4: perigee.record.v1.FailedRun
 }
 var file_scheduler_record_results_proto_depIdxs = []int32{
-	1, // 0: perigee.record.v1.Results.last:type_name -> perigee.record.v1.Result
-	2, // 1: perigee.record.v1.Results.failures:type_name -> perigee.record.v1.FailureSet
-	3, // 2: perigee.record.v1.FailureSet.runs:type_name -> perigee.record.v1.FailedRun
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2, // 0: perigee.record.v1.Results.last:type_name -> perigee.record.v1.Result
+	3, // 1: perigee.record.v1.Results.failures:type_name -> perigee.record.v1.FailureSet
+	1, // 2: perigee.record.v1.Results.failed_teardowns:type_name -> perigee.record.v1.FailedTeardown
+	4, // 3: perigee.record.v1.FailureSet.runs:type_name -> perigee.record.v1.FailedRun
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_results_proto_init() }
@@ -416,7 +510,7 @@ func file_scheduler_record_results_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_results_proto_rawDesc), len(file_scheduler_record_results_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
