@@ -10,6 +10,9 @@ import (
 // upstreamWait returns the reason why a workflow run cannot start yet ("" if it can) and the dependency that it waits
 // for. blocked means that the wait will not end without user action.
 func (fs *workflows) upstreamWait(w *run) (reason string, dep dependency, blocked bool) {
+	if w.rec.TeardownsOnly {
+		return "", dependency{}, false
+	}
 	if reason := fs.markWaitReason(w); reason != "" {
 		return reason, dependency{job: w.rec.Job}, false
 	}

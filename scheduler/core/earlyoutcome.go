@@ -19,8 +19,10 @@ func (m *master) recordOutcome(t *task, r *api.Report) {
 		return
 	}
 	hasResult := r.Outcome != nil || r.Phase == api.PhaseEnd
-	if values := reportedValues(r); values != nil || hasResult && t.run.rec.Values != nil {
-		m.editRun(t.run).Values = values
+	hasOwnValues := t.run.rec.Values != nil && !t.run.rec.StaleValues
+	if values := reportedValues(r); values != nil || hasResult && hasOwnValues {
+		rec := m.editRun(t.run)
+		rec.Values, rec.StaleValues = values, false
 	}
 	if hasResult {
 		m.editTask(t).Outcome = outcomeRecord(r.Outcome)

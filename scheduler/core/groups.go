@@ -82,7 +82,7 @@ func (gs *groups) changeMember(g *deployGroup, action group.Action) {
 		gs.restoreScale(j, m.InstancesBefore, m.ScaleBefore, g.rec.Actor)
 		m.Changed = false
 	case group.Remove:
-		_, _ = gs.jobs.removeJob(j, byPerigee) // it cannot fail
+		gs.jobs.removeJob(j, byPerigee)
 		m.Removed = true
 		m.Changed = false
 	default:

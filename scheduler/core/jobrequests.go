@@ -150,7 +150,8 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)
 	rq.setIntent(j.rec.Key, rq.nextIntent(j.rec.Key, intent.Removal, rq.actor))
 	rq.noteRemoval(j.rec.Key)
-	result, err := rq.jobs.removeJob(j, rq.actor)
+	result := rq.jobs.removeJob(j, rq.actor)
+	warnings = append(warnings, cancelWarningsOf(j.runs.begun.sorted())...)
 	result.Warnings = append(warnings, rq.storage.removalWarnings(j.rec.Key)...)
-	return result, err
+	return result, nil
 }

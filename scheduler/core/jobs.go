@@ -12,24 +12,28 @@ import (
 )
 
 // removeJob starts removing a job and its task jobs; removeIfDone completes the removal.
-func (js *jobs) removeJob(j *job, actor string) (Result, *Error) {
+func (js *jobs) removeJob(j *job, actor string) Result {
 	result := js.bumpRevision(j)
 	js.editJob(j).Removing = true
 	if r := j.inProgress(); r != nil {
 		js.rollouts.endDeploy(j, r.deploy, deployCancelled, "the job is removed")
 	}
 	js.runs.cancelAll(j, &record.Cancellation{Scope: cancelEvery, Reason: "the job is removed"})
-	for _, taskJob := range js.taskJobsOf(j) {
-		if !taskJob.rec.Removing {
-			if _, err := js.removeJob(taskJob, actor); err != nil {
-				return Result{}, err
-			}
-		}
+	if !j.hasRunWithTeardowns() { // otherwise removeIfDone does, after them
+		js.removeTaskJobs(j, actor)
 	}
 	js.offers.countDeploying(j)
 	js.resolveAttention(j)
 	js.emit(&record.Event{Type: "job.removing", Job: j.rec.Key, Actor: actor})
-	return result, nil
+	return result
+}
+
+func (js *jobs) removeTaskJobs(j *job, actor string) {
+	for _, taskJob := range js.taskJobsOf(j) {
+		if !taskJob.rec.Removing {
+			js.removeJob(taskJob, actor)
+		}
+	}
 }
 
 // removeIfDone deletes a job that is being removed, once it has no live tasks or
@@ -46,6 +50,7 @@ func (js *jobs) removeIfDone(j *job) {
 		js.tenants.postpone(work{job: j})
 		return
 	}
+	js.removeTaskJobs(j, byPerigee)
 	js.editJob(j)
 	js.keepRevision(j)
 	j.gone = true

@@ -213,6 +213,7 @@ func (e *definitionEncoder) encode(
 	}
 	if t.run != nil {
 		d.Parameters, d.Resources = t.run.binding().all(), t.mainResources()
+		d.Workflow, d.HasTeardowns = t.run.workflowContext(), t.run.rec.Parent.GetHasTeardowns()
 	}
 	if t.Class().ReusesExecutors() {
 		d.Linger = api.Duration(placement.Linger * time.Millisecond)

@@ -16,7 +16,10 @@ const markWindow = 10 * 60_000
 // markTask marks a task of an unfinished run as succeeded, so that downstream tasks can start.
 func (fs *workflows) markTask(j *job, op MarkTask, actor string) (Result, *Error) {
 	w := fs.runs.findRun(j.rec.Key, op.Run)
+	isTarget := func(t *record.FailedTeardown) bool { return t.Run == op.Run && t.Task == op.Task }
 	switch {
+	case w == nil && fs.dropFailedTeardowns(j, isTarget): // of a run that cannot be continued
+		return Result{Job: j.rec.Key, Revision: j.rec.Revision, Runs: []string{op.Run}, Changed: true}, nil
 	case w == nil:
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no unfinished run %s", j.rec.Key, op.Run)}
 	case j.kind() != api.KindWorkflow:
@@ -36,6 +39,9 @@ func (fs *workflows) markTask(j *job, op MarkTask, actor string) (Result, *Error
 	if w.workflow != nil && w.workflow.state(n) == flow.Succeeded || slices.ContainsFunc(w.rec.Resolved, isKept) {
 		result.Warnings = flow.IgnoredValues(n.Name, op.Values)
 		return result, nil
+	}
+	if err := checkTeardownMark(w, n); err != nil {
+		return Result{}, err
 	}
 	if reader := w.workflow.emptyValueReader(n); reader != nil {
 		return Result{}, conflict("%s was skipped in run %s of %s, and %s has already taken its empty values: "+
@@ -84,6 +90,9 @@ func (fs *workflows) markActive(w *run, s *workflowTask, mark *record.ResolvedTa
 	}
 	fs.charge(w.workflow.graph.Edges / visitsPerUnit)
 	fs.recordProgress(w)
+	if w.key == never { // more than teardowns may be left now
+		fs.setDeadline(w)
+	}
 	fs.wakeWorkflow(w)
 	return blocked
 }
@@ -93,12 +102,12 @@ func (fs *workflows) markActive(w *run, s *workflowTask, mark *record.ResolvedTa
 func (f *workflowRun) reopen() (blocked []*workflowTask) {
 	fixed := make([]bool, len(f.tasks)) // the tasks that freeze the states of their direct upstream tasks
 	for i, s := range slices.Backward(f.tasks) {
-		if s == nil || s.state == flow.Waiting || s.isInherited() {
+		if s == nil || s.state == flow.Waiting || s.isInherited() && !s.node.IsTeardown() {
 			continue
 		}
 		if !f.isCommitted(s.node) && f.emptyValueReader(s.node) == nil &&
 			!slices.ContainsFunc(s.node.Next, func(n *flow.Node) bool { return fixed[n.Index] }) {
-			s.state, s.reason = flow.Waiting, ""
+			s.state, s.reason, s.partial = flow.Waiting, "", nil
 			continue
 		}
 		if fixed[i] = s.spec.When != api.WhenFailed; s.state == flow.UpstreamFailed {
@@ -116,7 +125,10 @@ func (s *workflowTask) isInherited() bool { return s.isMarkedOrKept() || s.resol
 func (f *workflowRun) isCommitted(n *flow.Node) bool {
 	s := f.tasks[n.Index]
 	if s == nil {
-		return f.cancelled
+		return f.state(n) == flow.Cancelled
+	}
+	if n.IsTeardown() && s.isInherited() { // a user has removed the resources
+		return true
 	}
 	return !s.isInherited() && s.state != flow.Waiting && s.state != flow.Skipped && s.state != flow.UpstreamFailed
 }

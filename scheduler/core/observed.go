@@ -114,6 +114,7 @@ func (c *Core) Observe() *Observed {
 	o.Partial = c.refreshExplanations()
 	c.addPendingReasons(o)
 	c.pools.explainRetries(o.Pending)
+	c.workflows.explainPausedRetries(o.Pending)
 	c.offers.explainHeldReplacements(o.Pending)
 	return o
 }

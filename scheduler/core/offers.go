@@ -41,7 +41,12 @@ func (o *offers) enqueue(t *task) {
 		o.timers.add(timer{at: t.rec.NotBefore, kind: timerBackoff, task: t})
 		return
 	}
-	if s := t.run.pooledTask(); s != nil && t.run.rec.AwaitsSlot {
+	s := t.run.workflowTask()
+	if s != nil && t.run.rec.Failures > 0 && t.run.parent.isPausing(s.node) {
+		t.job.runs.enqueue(t.run, &s.paused)
+		return
+	}
+	if s != nil && t.run.rec.AwaitsSlot {
 		t.job.runs.enqueue(t.run, &s.retries)
 		o.wakeWorkflow(t.run.parent)
 		return

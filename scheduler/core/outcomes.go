@@ -16,7 +16,11 @@ import (
 func (fs *workflows) recordProgress(w *run) {
 	f, changed, n := w.workflow, w.rec.Progress == nil, 0
 	for s := range f.reached {
-		if flow.State(s.outcome.GetState()) != s.state || s.outcome.GetStopped() != s.stopped {
+		hasNewState := flow.State(s.outcome.GetState()) != s.state
+		if hasNewState && s.state.Ended() && s.node.IsTeardown() {
+			fs.handleTeardownEnd(w, s)
+		}
+		if hasNewState || s.outcome.GetStopped() != s.stopped || s.outcome.GetOverran() != s.overran {
 			s.outcome, changed = s.newOutcome(), true
 			fs.charge(2 + len(s.runs)/visitsPerUnit)
 		}
@@ -33,7 +37,7 @@ func (fs *workflows) recordProgress(w *run) {
 			continue
 		}
 		if space -= detailSize(o.Detail); space < 0 {
-			o = &record.Outcome{Task: o.Task, State: o.State, Stopped: o.Stopped}
+			o = &record.Outcome{Task: o.Task, State: o.State, Stopped: o.Stopped, Overran: o.Overran}
 		}
 		progress.Tasks = append(progress.Tasks, o)
 	}
@@ -62,7 +66,8 @@ func (s *workflowTask) newOutcome() *record.Outcome {
 		d.Reason = cmp.Or(s.cancelReason, d.Reason)
 	}
 	d.Reason = clip(d.Reason, maxTaskReason)
-	return &record.Outcome{Task: s.node.Rank, State: record.OutcomeState(s.state), Stopped: s.stopped, Detail: d}
+	return &record.Outcome{Task: s.node.Rank, State: record.OutcomeState(s.state), Stopped: s.stopped,
+		Overran: s.overran, Detail: d}
 }
 
 // failureReason returns the reason why a run whose tasks have all ended failed, "" if it did not.
@@ -71,7 +76,7 @@ func (f *workflowRun) failureReason() string {
 	for s := range f.reached {
 		if s.state == flow.UpstreamFailed {
 			blocked = append(blocked, s)
-		} else if s.state.IsFailure() {
+		} else if s.state == flow.Failed || s.state == flow.Cancelled && !f.cancelled {
 			failed = append(failed, s)
 		}
 	}
@@ -122,7 +127,10 @@ func (s *workflowTask) label() string {
 	return api.RunPart{Task: s.name, Item: int(failedParent.GetItem()), ItemName: failedParent.GetItemName()}.Label()
 }
 
-// labelsOf lists tasks in a message: at most ten by name.
+// maxNamedTasks is how many tasks a message names.
+const maxNamedTasks = 10
+
+// labelsOf lists tasks in a message.
 func labelsOf(list []*workflowTask) string {
-	return english.ListFunc(list, 10, (*workflowTask).label)
+	return english.ListFunc(list, maxNamedTasks, (*workflowTask).label)
 }

@@ -113,21 +113,10 @@ func (ps *pools) dropUnwanted(w *run, f *workflowRun) {
 	}
 }
 
-// pooledTask returns the workflow task of a child run that uses a pool, or nil. r may be nil.
-func (r *run) pooledTask() *workflowTask {
-	if r == nil || r.parent == nil || r.parent.workflow == nil {
-		return nil
-	}
-	if s := r.parent.workflow.taskOf(r); s.spec.Pool != "" {
-		return s
-	}
-	return nil
-}
-
 // releaseForBackoff frees the slot of a run whose next attempt is delayed.
 func (ps *pools) releaseForBackoff(r *run) {
-	s := r.pooledTask()
-	if s != nil && r.task != nil && r.task.rec.NotBefore > ps.now && !r.rec.AwaitsSlot &&
+	s := r.workflowTask()
+	if s != nil && s.spec.Pool != "" && r.task != nil && r.task.rec.NotBefore > ps.now && !r.rec.AwaitsSlot &&
 		ps.hasFeature(featurePoolBackoff) {
 		ps.editRun(r).AwaitsSlot = true
 		ps.release(r.parent, s)
@@ -137,6 +126,11 @@ func (ps *pools) releaseForBackoff(r *run) {
 // startRetries hands the retries whose backoff has ended to placement, as far as there are slots. It reports whether
 // none is left.
 func (fs *workflows) startRetries(w *run, s *workflowTask) bool {
+	for r := s.paused.first(); r != nil; r = s.paused.first() {
+		r.job.runs.dequeue(r)
+		fs.runs.offers.enqueue(r.task)
+		fs.charge(1)
+	}
 	for s.retries.Len() > 0 && fs.pools.acquire(w, s) {
 		r := s.retries.first()
 		r.job.runs.dequeue(r)
@@ -172,6 +166,23 @@ func (ps *pools) explainRetries(pending map[string][]api.PendingReason) {
 			}
 			pending[r.rec.Job] = withPending(pending[r.rec.Job],
 				api.PendingReason{Deploy: r.rec.Deploy, Tasks: waiter.task.retries.Len(), Summary: summary})
+		}
+	}
+}
+
+// explainPausedRetries adds the retries that wait for the end of a pause to the reasons of pending tasks, by job.
+func (fs *workflows) explainPausedRetries(pending map[string][]api.PendingReason) {
+	for _, j := range fs.jobByKey {
+		if !j.rec.Paused {
+			continue
+		}
+		for _, w := range j.runs.begun.runs {
+			for s := range w.workflow.reached {
+				if r := cmp.Or(s.paused.first(), s.retries.first()); r != nil && w.isPausing(s.node) {
+					pending[r.rec.Job] = withPending(pending[r.rec.Job], api.PendingReason{Deploy: r.rec.Deploy,
+						Tasks: s.paused.Len() + s.retries.Len(), Summary: "waits until its workflow is resumed"})
+				}
+			}
 		}
 	}
 }

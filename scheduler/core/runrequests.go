@@ -84,6 +84,8 @@ type Flow struct {
 	MaxParallel      uint32                 // concurrency limit of its backfill
 	SkipUpstreamWait bool                   // does not wait for other jobs
 	Settled          []*record.ResolvedTask // tasks that do not run again
+	FirstRun         string                 // for a rerun, the run at the start of its chain
+	TeardownsOnly    bool                   // a rerun that retries or marks only teardowns
 }
 
 // Backfill starts workflow runs for the intervals in a time range that have no successful run.
@@ -153,25 +155,41 @@ func (CancelRun) cost() int                       { return 1 }
 func (op CancelRun) subject(rq *requests) subject { return rq.runSubject(op.Job, op.Run) }
 
 func (op CancelRun) apply(rq *requests) (Result, *Error) {
-	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.cancelRun(j, op.Run) })
+	if op.SkipTeardowns {
+		rq.note("skip_teardowns", true)
+	}
+	if r := rq.runs.findRun(op.Job, op.Run); r != nil && (!r.job.rec.Removing || op.SkipTeardowns) {
+		return rq.runs.cancelOnRequest(r, op.SkipTeardowns)
+	}
+	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) { return Result{}, rq.noUnfinishedRun(j, op.Run) })
 }
 
-func (rq *requests) cancelRun(j *job, id string) (Result, *Error) {
-	for r := j.runs.first; r != nil; r = r.next {
-		if r.rec.Id == id {
-			if r.task != nil {
-				rq.tasks.expediteKill(r.task)
-			}
-			rq.runs.cancelRun(r, "cancelled by "+rq.actor)
-			return Result{Job: j.rec.Key, Revision: j.rec.Revision, Runs: []string{id}, Changed: true}, nil
-		}
+// cancelOnRequest cancels a run for a user.
+func (rn *runs) cancelOnRequest(r *run, skipTeardowns bool) (Result, *Error) {
+	if p := r.rec.Parent; r.isProtected() && !skipTeardowns {
+		return Result{}, conflict("run %s is the teardown %s of %s, and stopping it may leave resources behind: "+
+			"add --skip-teardowns to stop it anyway", r.rec.Id, p.Task, p.Job)
 	}
+	if skipTeardowns && r.workflow != nil {
+		rn.editRun(r).SkipTeardowns = true
+		rn.wakeWorkflow(r)
+	}
+	if r.task != nil {
+		rn.tasks.expediteKill(r.task)
+	}
+	rn.cancelRun(r, "cancelled by "+rn.actor)
+	return Result{Job: r.rec.Job, Revision: r.job.rec.Revision, Runs: []string{r.rec.Id}, Changed: true,
+		Warnings: r.cancelWarnings()}, nil
+}
+
+// noUnfinishedRun returns the error for a run that has ended, or is unknown.
+func (rq *requests) noUnfinishedRun(j *job, id string) *Error {
 	for _, r := range rq.retention.runs.all {
 		if r.rec.Id == id && r.job == j && !r.gone {
-			return Result{}, conflict("run %s has already ended: %s", id, record.StateName(r.rec.State))
+			return conflict("run %s has already ended: %s", id, record.StateName(r.rec.State))
 		}
 	}
-	return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no run %s", j.rec.Key, id)}
+	return &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no run %s", j.rec.Key, id)}
 }
 
 // findRun returns an unfinished run, nil if there is none.

@@ -53,7 +53,10 @@ func (rn *runs) startAttempt(r *run, last *task) {
 	} else {
 		rec.Attempts++
 	}
-	rec.Values = nil // discard the last attempt's values
+	if !rec.Parent.GetHasTeardowns() {
+		rec.Values = nil // discard the last attempt's values
+	}
+	rec.StaleValues = rec.Values != nil
 	next.Attempt = rec.Attempts
 	if last != nil {
 		next.NotBefore, next.QuickFailures = rn.tasks.backoff(last)
@@ -78,9 +81,21 @@ func (rn *runs) handleTaskEnd(t *task) {
 	r.task = nil
 	rn.recordMemoryUsage(t)
 	isBefore := r.awaitingRollout() != nil
+	wasLaunched := t.rec.Agent != ""
+	if wasLaunched && rec.Parent.GetHasTeardowns() {
+		rec.Launched = true
+	}
 	switch {
 	case t.rec.State == taskFinished:
+		if rec.StaleValues {
+			rec.Values, rec.StaleValues = nil, false
+		}
 		rn.endRun(r, runSucceeded, t.successNote())
+	case rec.Cancel && t.rec.State == taskFailed: // before the stop, which only prevents retries
+		rec.Failures++
+		rn.endRun(r, runFailed, failureReason(rec, t))
+	case rec.Replaced && rec.Failures > 0 && !wasLaunched:
+		rn.endRun(r, runFailed, "its last attempt failed, and before the retry it was "+rec.Reason)
 	case rec.Cancel:
 		rn.endRun(r, runCancelled, rec.Reason)
 	case t.wasInterrupted() && !(isBefore && t.mayHaveStarted()):
@@ -176,7 +191,7 @@ func (rn *runs) cancelRun(r *run, reason string) {
 	case r.workflow != nil: // a user repeats the request
 		for s := range r.workflow.reached {
 			for _, child := range s.runs {
-				if child.task != nil {
+				if child.task != nil && !child.isProtected() {
 					rn.tasks.forceKill(child.task)
 				}
 			}
@@ -312,6 +327,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		case api.KindWorkflow:
 			rec.Instant, rec.Since, rec.Zone = n.Instant, n.Since, n.Zone
 			rec.MaxParallel, rec.SkipUpstreamWait, rec.Resolved = n.MaxParallel, n.SkipUpstreamWait, n.Settled
+			rec.FirstRun, rec.TeardownsOnly = n.FirstRun, n.TeardownsOnly
 		case api.KindCron:
 			rec.CountsFor = cmp.Or(n.CountsFor, lastDue)
 		case api.KindBatch, api.KindService:

@@ -31,7 +31,7 @@ const (
 // inScope reports whether r is in the scope of a cancellation, regardless of when it was created.
 func inScope(c *record.Cancellation, r *run) bool {
 	return c.Scope == cancelEvery || c.Scope == cancelSchedule && r.rec.MaxParallel == 0 ||
-		c.Scope == cancelGroup && r.rec.Group == c.Group
+		c.Scope == cancelGroup && r.rec.Group == c.Group && !r.isProtected()
 }
 
 // cancellation returns the cancellation in progress that applies to a run, nil if there is none. Runs created after it
@@ -59,7 +59,8 @@ func (r *run) awaitsSweep() bool {
 	if w == nil || w.workflow == nil {
 		return false
 	}
-	return w.rec.Cancel || w.cancellation() != nil || w.workflow.taskOf(r).cancelReason != ""
+	s := w.workflow.taskOf(r)
+	return s.node.IsCancelledBy(w.rec) || w.cancellation() != nil && !s.node.IsTeardown() || s.cancelReason != ""
 }
 
 // cancelRuns cancels the unfinished runs of a group.
@@ -84,6 +85,7 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 		}
 	}
 	rn.charge((j.runs.n + j.accepted.n) / visitsPerUnit)
+	result.Warnings = cancelWarningsOf(found)
 	result.Changed = len(result.Runs) > 0
 	full := len(j.rec.Cancellations) >= maxCancellations
 	switch {
@@ -112,7 +114,7 @@ func (rn *runs) cancelAll(j *job, c *record.Cancellation) {
 	}
 	for _, r := range j.runs.all() {
 		if inScope(c, r) {
-			rn.cancelRun(r, c.Reason)
+			rn.cancelFor(r, c)
 		}
 	}
 }
@@ -173,7 +175,15 @@ func (rn *runs) applyCancellation(r *run) bool {
 		return false
 	}
 	rn.actor = c.Actor
-	rn.cancelRun(r, c.Reason)
+	rn.cancelFor(r, c)
 	rn.actor = ""
 	return true
+}
+
+// cancelFor cancels a run in the scope of a cancellation.
+func (rn *runs) cancelFor(r *run, c *record.Cancellation) {
+	if c.Scope == cancelSchedule && !r.rec.Cancel && !r.rec.State.Terminal() {
+		rn.editRun(r).Replaced = true
+	}
+	rn.cancelRun(r, c.Reason)
 }

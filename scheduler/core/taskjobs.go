@@ -81,9 +81,7 @@ func (ds *deploys) pruneTaskJobs(j *job) {
 		task := taskJob.taskName()
 		if !slices.ContainsFunc(j.deploys, func(d *deploy) bool { return d.rec.TaskDeploys[task] != 0 }) &&
 			!taskJob.rec.Removing {
-			if _, err := ds.jobs.removeJob(taskJob, "perigee"); err != nil {
-				panic(err) // removing a job always succeeds
-			}
+			ds.jobs.removeJob(taskJob, "perigee")
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -307,7 +308,7 @@ func (w *world) do(command string) {
 	case "kill":
 		w.request(KillTask{Task: args[0], Reason: strings.Join(args[1:], " ")})
 	case "cancel":
-		w.request(CancelRun{Job: args[0], Run: args[1]})
+		w.request(CancelRun{Job: args[0], Run: args[1], SkipTeardowns: slices.Contains(args, "skip-teardowns")})
 	case "scale":
 		w.request(ScaleJob{Job: args[0], Instances: w.int(args[1]), Until: w.until(args[2:])})
 	case "pause":

@@ -206,7 +206,7 @@ func (o *oneOffs) reconcile(j *job) {
 	}
 	o.storage.oneOffs[j.rec.Key] = j
 	if !j.rec.Removing && o.conclude(j) {
-		_, _ = o.deploys.jobs.removeJob(j, byPerigee) // fails only for a workflow
+		o.deploys.jobs.removeJob(j, byPerigee)
 	}
 	if set := o.storage.touch(j.rec.Key); j.rec.Removing && j.live == 0 {
 		for _, v := range set.attached(0) {

@@ -6,7 +6,6 @@ import (
 	"maps"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -37,12 +36,9 @@ func (fs *workflows) startChild(w *run, s *workflowTask) error {
 	if err != nil {
 		return err
 	}
-	spec, parent := d.class.spec, &record.Parent{Job: w.rec.Job, Run: w.rec.Id, Task: s.name}
-	if s.spec.Each != nil {
-		parent.Item, parent.ItemName = uint32(s.started+1), flow.ItemName(s.items.At(s.started))
-	}
+	spec := d.class.spec
 	rec := &record.Run{
-		Id: instantID(fs.now/1000) + "-" + fs.nextID(), Parent: parent, Group: w.rec.Id,
+		Id: instantID(fs.now/1000) + "-" + fs.nextID(), Parent: fs.newParent(w, s), Group: w.rec.Id,
 		Given: s.input.given, Deploy: d.rec.Number, Pinned: own != nil,
 		Priority: int32(spec.Priority), Retries: uint32(spec.Retries), RequestedBy: w.rec.RequestedBy,
 	}
@@ -105,7 +101,7 @@ func (in *taskInput) bind(cl *class, item string) (b binding, ok bool) {
 
 // newTaskInput checks all parameters of a task, with one of its items.
 func (fs *workflows) newTaskInput(w *run, s *workflowTask, cl *class, item string) (*taskInput, error) {
-	given, fromItem, err := w.workflow.sources.TaskParameters(s.spec)
+	given, fromItem, err := w.workflow.sources.For(s.node).TaskParameters(s.spec)
 	if err != nil {
 		fs.charge(api.MaxItems / visitsPerUnit) // it may have measured the values of all items
 		return nil, err

@@ -70,7 +70,7 @@ func (f *workflowRun) restore(l *ledger, w *run, children []*run) {
 		} else if t.State == flow.Skipped || t.State == flow.UpstreamFailed {
 			s.reason = t.Detail.Reason
 		}
-		s.stopped = t.Stopped
+		s.stopped, s.overran = t.Stopped, t.Overran
 		if s.stopped {
 			s.stop(f.timeoutReason())
 		}
@@ -79,7 +79,7 @@ func (f *workflowRun) restore(l *ledger, w *run, children []*run) {
 
 // adopt restores a task's items, and attaches the child runs that an earlier leader started for them.
 func (f *workflowRun) adopt(l *ledger, s *workflowTask, runs []*run) {
-	items, _ := f.sources.Items(s.spec.Each) // they were known when the task began
+	items, _ := f.sources.For(s.node).Items(s.spec.Each) // they were known when the task began
 	f.expand(l, s, items)
 	for _, r := range runs {
 		s.seek(max(int(r.rec.Parent.Item), 1))

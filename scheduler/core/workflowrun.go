@@ -8,21 +8,22 @@ import (
 
 // workflowRun is the in-memory state of an active workflow run. Run.progress persists it; see outcomes.go.
 type workflowRun struct {
+	run     *run
 	graph   *flow.Graph
-	tasks   []*workflowTask // by node index; nil for tasks not yet reached
+	undone  *flow.UndoneSetups // nil until a task of a rerun begins
+	tasks   []*workflowTask    // by node index; nil for tasks not yet reached
 	sources flow.Sources
 	skips   flow.Skips
 	items   int    // of all tasks that have started
 	ended   []*run // child runs that have ended since it last advanced
 	held    []*run // child runs that retention drops once it has ended
 
-	lastEndAt     int64  // when its latest task ended, by the clock of that task's agent, Unix ms
 	advances      int    // how often it has been advanced
 	woken         bool   // it is in state.wokenRuns, or in the backlog
 	starved       bool   // it is in childLoad.starved
 	starvedReason string // why its last advance could not start a task; see workflows.starvedReason
 	resized       bool   // Run.settled has changed, and with it the space for details
-	cancelled     bool   // the tasks that it has not reached are cancelled
+	cancelled     bool   // the tasks that it has not reached are cancelled, except teardowns
 }
 
 // workflowTask is the state of one task in a workflow run.
@@ -34,9 +35,11 @@ type workflowTask struct {
 	reason  string          // why it does not run, or why it could not start or continue
 	readyAt int64           // when it was decided to run
 	stopped bool            // by the run's timeout
+	overran bool            // it had not ended by that timeout
 	outcome *record.Outcome // as last recorded; nil while it waits
 	waiter  *poolWaiter     // nil until it asks for a pool slot
 	retries runHeap         // child runs that need a pool slot again, after a backoff
+	paused  runHeap         // child runs whose retry waits for the end of a pause
 
 	items     flow.Items     // a single empty one for a task without each
 	input     *taskInput     // while items are left to start
@@ -46,7 +49,9 @@ type workflowTask struct {
 	succeeded int            // items that have succeeded, including kept ones
 	failed    int
 	runs      []*run // in the order of their items
+	launched  bool   // one of its ended runs had reached an agent; only known in workflows with teardowns
 	output    *flow.Output
+	partial   *flow.Output         // see partialOutput
 	resolved  *record.ResolvedTask // nil if there is none
 
 	cancelReason string // why its runs are cancelled; "" if they are not
@@ -56,7 +61,7 @@ type workflowTask struct {
 func newWorkflowRun(l *ledger, w *run) *workflowRun {
 	cl := w.class()
 	g := cl.tasksGraph()
-	f := &workflowRun{graph: g, tasks: make([]*workflowTask, len(g.Nodes)), skips: flow.Skips{}}
+	f := &workflowRun{run: w, graph: g, tasks: make([]*workflowTask, len(g.Nodes)), skips: flow.Skips{}}
 	f.sources = flow.Sources{Parameters: w.binding().all(), Task: func(name string) (*flow.Output, flow.State) {
 		n := g.Node(name)
 		return f.output(n), f.state(n)
@@ -64,6 +69,7 @@ func newWorkflowRun(l *ledger, w *run) *workflowRun {
 	if w.rec.Instant != 0 && cl.spec.Schedule != nil {
 		f.sources.Interval = flow.IntervalOf(w.rec.Since, w.rec.Instant, w.location())
 	}
+	f.sources.Partial = func(name string) *flow.Output { return f.partialOutput(l, g.Node(name)) }
 	for _, done := range w.rec.Resolved {
 		if n := g.Node(done.Task); n != nil {
 			f.resolve(l, f.task(n), done)
@@ -97,7 +103,7 @@ func (f *workflowRun) state(n *flow.Node) flow.State {
 	switch s := f.tasks[n.Index]; {
 	case s != nil:
 		return s.state
-	case f.cancelled:
+	case f.cancelled && !n.IsTeardown():
 		return flow.Cancelled
 	}
 	return flow.Waiting
@@ -115,6 +121,7 @@ func (f *workflowRun) output(n *flow.Node) *flow.Output {
 func (f *workflowRun) resolve(l *ledger, s *workflowTask, done *record.ResolvedTask) {
 	l.charge(1 + len(done.Values)/parsedPerUnit)
 	s.resolved = done
+	f.undone = nil
 	if !done.State.Terminal() {
 		return
 	}
@@ -173,7 +180,8 @@ func (f *workflowRun) decide(n *flow.Node) flow.Decision {
 		case s.active > 0: // also if it was marked: it may write until it has stopped
 			return flow.Decision{State: flow.Running}
 		default:
-			return flow.Decision{State: s.state, Reason: s.reason}
+			return flow.Decision{State: s.state, Reason: s.reason, Overran: s.overran,
+				NeedsTeardown: s.launched || flow.NeedsTeardown(s.resolved)}
 		}
 	}, f.skips)
 }
@@ -181,6 +189,7 @@ func (f *workflowRun) decide(n *flow.Node) flow.Decision {
 // recordChild adds the outcome and values of an ended child run to its task.
 func (s *workflowTask) recordChild(l *ledger, r *run) {
 	l.charge(1 + len(r.rec.Values)/parsedPerUnit)
+	s.launched = s.launched || r.rec.Launched
 	if r.rec.State == runFailed {
 		s.failed++
 	}
@@ -197,8 +206,11 @@ func (s *workflowTask) recordChild(l *ledger, r *run) {
 
 // endIfDone ends a task whose runs have all ended, and that starts no more.
 func (f *workflowRun) endIfDone(s *workflowTask) {
+	if s.state != flow.Running || s.active > 0 || s.started < s.items.Len() {
+		return
+	}
+	s.overran = s.overran && !f.hasEndedInTime(s)
 	switch {
-	case s.state != flow.Running || s.active > 0 || s.started < s.items.Len():
 	case s.failed > 0 || s.reason != "":
 		s.state = flow.Failed
 	case s.succeeded < s.items.Len():
@@ -207,4 +219,12 @@ func (f *workflowRun) endIfDone(s *workflowTask) {
 		s.state = flow.Succeeded
 		f.skips.Add(s.output)
 	}
+}
+
+// workflowTask returns the task of an active workflow run that has started r, or nil. r may be nil.
+func (r *run) workflowTask() *workflowTask {
+	if r == nil || r.parent == nil || r.parent.workflow == nil {
+		return nil
+	}
+	return r.parent.workflow.taskOf(r)
 }

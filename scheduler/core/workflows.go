@@ -12,6 +12,14 @@ import (
 // maxWorkflowItems limits the items of all tasks of a run, whose records stay until the run has ended.
 const maxWorkflowItems = 200_000
 
+// itemLimit returns how many items a run may have when a task begins. A run that has reached the limit still cleans up.
+func itemLimit(n *flow.Node) int {
+	if n.IsTeardown() {
+		return maxWorkflowItems + api.MaxItems
+	}
+	return maxWorkflowItems
+}
+
 // beginWorkflow starts a workflow run. The run keeps the definition that it starts with.
 func (fs *workflows) beginWorkflow(w *run) {
 	fs.runs.activate(w)
@@ -81,15 +89,17 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 	fs.charge((len(f.tasks) + f.graph.Edges) / visitsPerUnit)
 	f.cancelled, f.starvedReason, allEnded = w.rec.Cancel, "", true
 	for i, n := range f.graph.Nodes {
-		if f.tasks[i] == nil && (f.cancelled || f.decide(n).State == flow.Waiting) {
-			allEnded = allEnded && f.cancelled
+		if f.tasks[i] == nil && (f.state(n).Ended() || f.decide(n).State == flow.Waiting) {
+			allEnded = allEnded && f.state(n).Ended()
 			continue
 		}
 		s, before := f.task(n), fs.costs.spent
 		fs.checkOutput(w, s)
 		switch {
 		case s.state.Ended():
-		case f.cancelled:
+		case n.IsTeardown() && s.state == flow.Waiting: // it is decided in any case, so that a rerun knows if it is due
+			fs.advanceTask(w, s)
+		case n.IsCancelledBy(w.rec):
 			s.stop(w.rec.Reason)
 		default:
 			fs.advanceTask(w, s)
@@ -107,10 +117,13 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 
 // advanceTask begins a workflow task if its dependencies allow, and starts its items until the turn is over.
 func (fs *workflows) advanceTask(w *run, s *workflowTask) {
-	if s.state == flow.Waiting && !fs.beginTask(w, s) || !fs.startRetries(w, s) {
+	if s.state == flow.Waiting && !fs.beginTask(w, s) {
 		return
 	}
-	for !w.job.rec.Paused && s.started < s.items.Len() && (s.spec.Limit == 0 || s.active < s.spec.Limit) {
+	if w.isPausing(s.node) || !fs.startRetries(w, s) {
+		return
+	}
+	for s.started < s.items.Len() && (s.spec.Limit == 0 || s.active < s.spec.Limit) {
 		if !fs.mayStart(w, s) {
 			return
 		}
@@ -132,12 +145,20 @@ func (fs *workflows) beginTask(w *run, s *workflowTask) bool {
 	case d.State != flow.Running:
 		s.state, s.reason = d.State, d.Reason
 		return false
-	case w.rec.TimedOut && !s.node.IsHandler():
+	case s.node.IsCancelledBy(w.rec):
+		s.stop(w.rec.Reason)
+		return false
+	case w.rec.TimedOut && !s.node.IsHandler() && !s.node.IsTeardown():
+		s.overran = true
 		s.stop(f.timeoutReason())
 		return false
 	}
 	s.readyAt = fs.now
-	items, err := f.sources.Items(s.spec.Each)
+	if err := fs.checkSetups(w, s.node); err != nil {
+		fs.failTask(w, s, err.Error())
+		return false
+	}
+	items, err := f.sources.For(s.node).Items(s.spec.Each)
 	if s.spec.Each != nil {
 		fs.charge(items.Len() / visitsPerUnit)
 	}
@@ -145,9 +166,9 @@ func (fs *workflows) beginTask(w *run, s *workflowTask) bool {
 	case err != nil:
 		fs.charge(api.MaxItems / visitsPerUnit)
 		fs.failTask(w, s, err.Error())
-	case f.items+items.Len() > maxWorkflowItems:
+	case f.items+items.Len() > itemLimit(s.node):
 		fs.failTask(w, s, fmt.Sprintf("with its %d items, the tasks of this run would have more than %d: "+
-			"let each item do more, or split the workflow", items.Len(), maxWorkflowItems))
+			"let each item do more, or split the workflow", items.Len(), itemLimit(s.node)))
 	default:
 		s.state = flow.Running
 		f.expand(&fs.ledger, s, items)
@@ -228,32 +249,6 @@ func (fs *workflows) cancelChildren(s *workflowTask) {
 			return
 		}
 	}
-}
-
-// endWorkflow ends a run whose tasks have all ended. The run fails if any of them failed.
-func (fs *workflows) endWorkflow(w *run) {
-	rec := fs.editRun(w)
-	if rec.TimedOut && w.hasSucceededInTime() {
-		rec.TimedOut, rec.TimedOutAt = false, 0
-	}
-	state, reason := runFailed, rec.Reason
-	switch {
-	case rec.TimedOut:
-	case rec.Cancel:
-		state = runCancelled
-	default:
-		if reason = w.workflow.failureReason(); reason == "" {
-			state = runSucceeded
-		}
-	}
-	for s := range w.workflow.reached {
-		rec.ChildRuns += uint32(len(s.runs))
-	}
-	rec.Progress = &record.Progress{Tasks: rec.Progress.Tasks, Final: true}
-	fs.retention.heldRuns = append(fs.retention.heldRuns, w.workflow.held...)
-	fs.tenants.countWorkflow(w, -1)
-	w.workflow = nil
-	fs.runs.endRun(w, state, reason)
 }
 
 // recordResolved records in Run.settled that a task will not be started any more, replacing any earlier entry for it.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // minHandlerTime is the minimum time that handlers get after their run times out, in ms.
@@ -13,7 +12,7 @@ const minHandlerTime = 10 * 60_000
 // deadline returns when an active run of a workflow times out, or after that, when its handlers do; Unix ms.
 func (fs *workflows) deadline(w *run) int64 {
 	switch limit := w.workflow.graph.Spec.Timeout.Millis(); {
-	case limit == 0 || w.rec.Cancel:
+	case limit == 0 || w.rec.Cancel || w.workflow.hasOnlyTeardownsLeft():
 		return never
 	case w.rec.TimedOut:
 		return fs.countsFrom(w.rec.TimedOutAt) + max(limit, minHandlerTime)
@@ -53,37 +52,47 @@ func (fs *workflows) stopTimedOut(j *job) bool {
 	return true
 }
 
-// noteChildEnd remembers when a task of a workflow ended, which may be long before its update arrives.
+func (f *workflowRun) timeoutReason() string {
+	return "timed out after " + f.graph.Spec.Timeout.String()
+}
+
+// timeoutAt returns the time by which the tasks of a run with a timeout have to end, Unix ms.
+func (f *workflowRun) timeoutAt() int64 {
+	return f.run.rec.StartedAt + f.graph.Spec.Timeout.Millis() + f.run.rec.CopyPause.GetTotal()
+}
+
+// noteChildEnd records whether a workflow's task ended in time, if its update arrives after the timeout.
 func (s *state) noteChildEnd(t *task, u *Update) {
-	if t.run == nil || t.run.parent == nil || t.run.parent.workflow == nil {
+	if t.run.workflowTask() == nil {
 		return
 	}
-	f := t.run.parent.workflow
-	f.lastEndAt = max(f.lastEndAt, endedAt(u, s.wall())+s.behind)
+	if f := t.run.parent.workflow; f.graph.Spec.Timeout != 0 && s.now >= f.timeoutAt() {
+		s.editRun(t.run).EndedInTime = endedAt(u, s.wall())+s.behind < f.timeoutAt()
+	}
 }
 
-// hasSucceededInTime reports whether only the updates of a workflow's tasks were late, once all of them have ended.
-func (r *run) hasSucceededInTime() bool {
-	f := r.workflow
-	deadline := r.rec.StartedAt + f.graph.Spec.Timeout.Millis() + r.rec.CopyPause.GetTotal()
-	hasEndedInTime := f.lastEndAt != 0 && f.lastEndAt < deadline
-	isMark := func(t *record.ResolvedTask) bool { return t.State == runSucceeded && t.Run == "" }
-	return hasEndedInTime && !r.rec.Cancel && !slices.ContainsFunc(r.rec.Resolved, isMark) && f.failureReason() == ""
+// hasEndedInTime reports whether all items of a task succeeded or failed before the timeout.
+func (f *workflowRun) hasEndedInTime(s *workflowTask) bool {
+	isLate := func(r *run) bool { return r.rec.EndedAt >= f.timeoutAt() && !r.rec.EndedInTime }
+	return s.succeeded+s.failed == s.items.Len() && !slices.ContainsFunc(s.runs, isLate)
 }
 
-// timeOut stops the running tasks of a run, after which only handlers start. A second call also cancels the handlers.
+// timeOut stops the running tasks of a run, except handlers and teardowns.
 func (fs *workflows) timeOut(w *run) {
-	reason := w.workflow.timeoutReason()
 	if w.rec.TimedOut {
-		fs.runs.cancelRun(w, reason+", and its handlers did not end in time")
+		fs.timeOutHandlers(w)
 		return
 	}
 	rec := fs.editRun(w)
-	rec.TimedOut, rec.TimedOutAt, rec.Reason = true, fs.now, reason
+	rec.TimedOut, rec.TimedOutAt, rec.Reason = true, fs.now, w.workflow.timeoutReason()
 	for s := range w.workflow.reached {
-		if s.state == flow.Running && (len(s.runs) > 0 || !s.node.IsHandler()) {
+		if s.state != flow.Running || s.node.IsTeardown() {
+			continue
+		}
+		s.overran = true
+		if !s.node.IsHandler() {
 			s.stopped = true
-			s.stop(reason)
+			s.stop(rec.Reason)
 		}
 	}
 	fs.recordProgress(w)
@@ -91,6 +100,13 @@ func (fs *workflows) timeOut(w *run) {
 	fs.wakeWorkflow(w)
 }
 
-func (f *workflowRun) timeoutReason() string {
-	return "timed out after " + f.graph.Spec.Timeout.String()
+// timeOutHandlers cancels a run whose handlers have used up their time, unless they may be waiting for a teardown.
+func (fs *workflows) timeOutHandlers(w *run) {
+	f := w.workflow
+	running := f.unfinished(func(n *flow.Node) bool { return n.IsHandler() && f.state(n) == flow.Running })
+	if len(running) == 0 && len(f.unfinished((*flow.Node).IsTeardown)) > 0 {
+		fs.editRun(w).TimedOutAt = fs.now
+		return
+	}
+	fs.runs.cancelRun(w, f.timeoutReason()+", and its handlers did not end in time")
 }

@@ -29,6 +29,7 @@ func (s runHandlers) startRuns(
 	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs)), Plan: start.Plan}
 	var budget rerun.Budget
+	var rerunWarnings []string
 	reader := s.newChainReader(s.Scheduler.View(), in.key())
 	for i, r := range start.Runs {
 		op.Runs[i] = core.NewRun{
@@ -43,9 +44,11 @@ func (s runHandlers) startRuns(
 		}
 		if r.RerunOf != "" {
 			location := fmt.Sprintf("body.runs[%d].rerun_of", i)
-			if err := s.prepareRerun(ctx, reader, *in, location, &op.Runs[i], &budget); err != nil {
+			warnings, err := s.prepareRerun(ctx, reader, *in, location, &op.Runs[i], &budget)
+			if err != nil {
 				return nil, err
 			}
+			rerunWarnings = append(rerunWarnings, warnings...)
 		}
 	}
 	s.addRunVariables(reader.v, op)
@@ -56,6 +59,7 @@ func (s runHandlers) startRuns(
 	}
 	out, err := s.executeJobWrite(ctx, op)
 	if err == nil {
+		out.Body.Warnings = append(out.Body.Warnings, rerunWarnings...)
 		out.Body.Warnings = append(out.Body.Warnings, s.taskJobWarnings(s.Scheduler.View(), op)...)
 	}
 	return out, err
@@ -124,48 +128,46 @@ func beforeVersion(v *engine.View, job string, deploy uint32) string {
 // names it.
 func (s runHandlers) prepareRerun(ctx context.Context, reader *chainReader, job JobPath,
 	location string, run *core.NewRun,
-	budget *rerun.Budget) (err error) {
+	budget *rerun.Budget) (warnings []string, err error) {
 	v := reader.v
 	earlier := v.Run(job.key(), run.RerunOf)
 	if earlier == nil && s.History != nil {
 		if earlier, err = s.History.FindRun(ctx, job.key(), run.RerunOf); err != nil {
-			return historyProblem(err)
+			return nil, historyProblem(err)
 		}
 	}
 	if earlier == nil {
-		return invalidInput(location, run.RerunOf, "is not a run of %s, or it is no longer kept", job.key())
+		return nil, invalidInput(location, run.RerunOf, "is not a run of %s, or it is no longer kept", job.key())
 	}
 	id, tasks, isWorkflow := run.RerunOf, 0, s.checkWorkflow(v, job) == nil
 	if isWorkflow {
 		if earlier, err = reader.latest(ctx, id); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if err := rerun.Inherit(run, earlier, func(n uint32) bool { return v.Deploy(job.key(), n) != nil }); err != nil {
-		return rerunProblem(location, id, earlier, err)
+		return nil, rerunProblem(location, id, earlier, err)
 	}
 	if isWorkflow {
 		request, err := reader.loadRerun(ctx, earlier, run.Deploy)
 		if err != nil {
-			return err
+			return nil, err
 		}
+		request.RejectChangedInputs = true
 		continued, preview, err := request.Plan()
-		// This route has neither a preview nor a way to rerun tasks whose results are reused.
-		if err == nil && len(preview.Warnings) > 0 {
-			err = fmt.Errorf("needs `perigee workflow rerun`, since %s", preview.Warnings[0])
-		}
 		if err != nil {
-			return rerunProblem(location, id, earlier, err)
+			return nil, rerunProblem(location, id, earlier, err)
 		}
 		run.RerunOf, run.Flow, tasks = earlier.Id, continued.Flow, len(request.Tasks)
+		warnings = preview.Warnings
 		if run.Group != earlier.Group {
 			run.MaxParallel = 0 // the rerun is no longer in the backfill
 		}
 	}
 	if err := budget.Add(*run, tasks); err != nil {
-		return invalidInput(location, id, "%v", err)
+		return nil, invalidInput(location, id, "%v", err)
 	}
-	return nil
+	return warnings, nil
 }
 
 // checkRuns checks everything that does not depend on the spec. The core checks the parameters.

@@ -123,6 +123,9 @@ func (s workflowHandlers) succeed(
 	if n := len(flow.Values(b.Values).Text()); n > api.MaxValues {
 		return nil, invalidInput("body.values", n, "are %d bytes as JSON: at most %d are allowed", n, api.MaxValues)
 	}
+	if run := s.strandedTeardown(ctx, in); run != "" {
+		return s.executeJobWrite(ctx, core.MarkTask{Job: in.key(), Run: run, Task: in.Task})
+	}
 	var tried *record.Run
 	var failure error
 	for {
@@ -144,6 +147,29 @@ func (s workflowHandlers) succeed(
 		}
 		tried, failure = w, err
 	}
+}
+
+// strandedTeardown returns the run in which the requested task failed as a teardown, if no rerun can record its mark:
+// that run is superseded or too old, or a deploy has removed the teardown. The mark then only resolves the problem.
+func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput) (run string) {
+	reader := s.newChainReader(s.Scheduler.View(), in.key())
+	for _, t := range reader.v.Job(in.key()).GetResults().GetFailedTeardowns() {
+		if t.Task == in.Task && (t.Run == in.Run || t.FirstRun == in.Run) {
+			run = t.Run
+		}
+	}
+	if run == "" {
+		return ""
+	}
+	w, err := reader.latest(ctx, run)
+	if err != nil {
+		return run
+	}
+	request, err := reader.loadRerun(ctx, w, 0)
+	if err != nil || !request.CanRetryTeardown(in.Task) {
+		return run
+	}
+	return ""
 }
 
 // mark makes one attempt to mark a task as succeeded: in place if w is still running, and otherwise by starting a

@@ -56,7 +56,7 @@ func (r *Run) Copy() *Run {
 		CountsFor: r.CountsFor, Blocked: r.Blocked,
 		Stayed: r.Stayed, AwaitsSlot: r.AwaitsSlot, CopyPause: r.CopyPause,
 		FirstRun: r.FirstRun, SkipTeardowns: r.SkipTeardowns, Replaced: r.Replaced, Launched: r.Launched,
-		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime,
+		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime, TeardownsOnly: r.TeardownsOnly,
 	}
 	c.unknownFields = r.unknownFields
 	return c

@@ -3617,6 +3617,7 @@ type Run struct {
 	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`          // for a manual run of a cron: the due time that it stands for (Unix seconds)
 	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`                  // its reason says why it cannot move to the newest deploy
 	FirstRun         string          `protobuf:"bytes,195,opt,name=first_run,proto3" json:"first_run,omitempty"`            // for a workflow's rerun: the run at the start of its chain
+	TeardownsOnly    bool            `protobuf:"varint,201,opt,name=teardowns_only,proto3" json:"teardowns_only,omitempty"` // a rerun that retries or marks only teardowns
 	SkipTeardowns    bool            `protobuf:"varint,196,opt,name=skip_teardowns,proto3" json:"skip_teardowns,omitempty"` // its cancellation includes the teardowns
 	Replaced         bool            `protobuf:"varint,197,opt,name=replaced,proto3" json:"replaced,omitempty"`             // it was cancelled by overlap: replace
 	Launched         bool            `protobuf:"varint,198,opt,name=launched,proto3" json:"launched,omitempty"`             // for a child run in a workflow with teardowns: one of its ended tasks had reached an agent
@@ -3957,6 +3958,13 @@ func (x *Run) GetFirstRun() string {
 		return x.FirstRun
 	}
 	return ""
+}
+
+func (x *Run) GetTeardownsOnly() bool {
+	if x != nil {
+		return x.TeardownsOnly
+	}
+	return false
 }
 
 func (x *Run) GetSkipTeardowns() bool {
@@ -4576,6 +4584,7 @@ type ResolvedTask struct {
 	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                   // the run in which it ended
 	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"`        // a mapped task without items: each of its values is an empty list
 	Undone        bool                   `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`            // a teardown has run since the task ended or was marked
+	WasSetup      bool                   `protobuf:"varint,11,opt,name=was_setup,proto3" json:"was_setup,omitempty"`     // it was a setup when it was undone, whatever is deployed later
 	Outstanding   bool                   `protobuf:"varint,10,opt,name=outstanding,proto3" json:"outstanding,omitempty"` // a teardown that must run, since it did not succeed in an earlier run; state is unspecified
 	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                 // if the task still has to run its other items, state is unspecified
 	unknownFields protoimpl.UnknownFields
@@ -4664,6 +4673,13 @@ func (x *ResolvedTask) GetNoItems() bool {
 func (x *ResolvedTask) GetUndone() bool {
 	if x != nil {
 		return x.Undone
+	}
+	return false
+}
+
+func (x *ResolvedTask) GetWasSetup() bool {
+	if x != nil {
+		return x.WasSetup
 	}
 	return false
 }
@@ -6694,7 +6710,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xe7\r\n" +
+	"signatures\"\x90\x0e\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -6749,6 +6765,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"counts_for\x12\x16\n" +
 	"\x06stayed\x18Z \x01(\bR\x06stayed\x12\x1d\n" +
 	"\tfirst_run\x18\xc3\x01 \x01(\tR\tfirst_run\x12'\n" +
+	"\x0eteardowns_only\x18\xc9\x01 \x01(\bR\x0eteardowns_only\x12'\n" +
 	"\x0eskip_teardowns\x18\xc4\x01 \x01(\bR\x0eskip_teardowns\x12\x1b\n" +
 	"\breplaced\x18\xc5\x01 \x01(\bR\breplaced\x12\x1b\n" +
 	"\blaunched\x18\xc6\x01 \x01(\bR\blaunched\x12#\n" +
@@ -6816,7 +6833,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vis_teardown\x18\b \x01(\bR\vis_teardown\x12\x18\n" +
 	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\"\n" +
 	"\ffailed_tasks\x18\n" +
-	" \x03(\tR\ffailed_tasks\"\xaf\x02\n" +
+	" \x03(\tR\ffailed_tasks\"\xcd\x02\n" +
 	"\fResolvedTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
@@ -6825,7 +6842,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
 	"\x03run\x18\x06 \x01(\tR\x03run\x12\x1a\n" +
 	"\bno_items\x18\a \x01(\bR\bno_items\x12\x16\n" +
-	"\x06undone\x18\t \x01(\bR\x06undone\x12 \n" +
+	"\x06undone\x18\t \x01(\bR\x06undone\x12\x1c\n" +
+	"\twas_setup\x18\v \x01(\bR\twas_setup\x12 \n" +
 	"\voutstanding\x18\n" +
 	" \x01(\bR\voutstanding\x120\n" +
 	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04kept\"Q\n" +

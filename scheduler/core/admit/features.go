@@ -36,6 +36,7 @@ const (
 	FeaturePrivatePorts    = "private-ports"    // port_mappings.*.private
 	FeatureIgnoreSidecars  = "ignore-sidecars"  // update.ignore_sidecars
 	FeatureBuckets         = "buckets"          // s3:// artifacts
+	FeatureTeardowns       = "teardowns"        // tasks.*.undoes
 )
 
 // newFields lists the fields of a spec that schedulers without a feature would ignore.
@@ -69,6 +70,7 @@ var newFields = []struct {
 		return s.Kind != api.KindService && s.Restart != nil
 	}},
 	{FeatureChecks, "the readiness checks, gRPC checks and checks of port numbers", NeedsChecks},
+	{FeatureTeardowns, "the teardowns", func(s *api.Spec) bool { return len(s.Teardowns()) > 0 }},
 	{FeatureMaxRunning, "max_running", func(s *api.Spec) bool { return s.MaxRunning != 0 }},
 	{FeatureBefore, "update.before", func(s *api.Spec) bool { return s.Before() != nil }},
 	{FeaturePerAgent, "per_agent", func(s *api.Spec) bool { return s.PerAgent }},

@@ -56,6 +56,9 @@ func (s State) IsFailure() bool { return s == Failed || s == Cancelled || s == U
 type Decision struct {
 	State  State
 	Reason string
+
+	Overran       bool // it had not ended by the run's timeout
+	NeedsTeardown bool // a setup may have created resources, or a teardown is outstanding
 }
 
 // Skips maps each skipped task to the succeeded task that named it in its skip value.
@@ -74,18 +77,25 @@ func (s Skips) Add(o *Output) {
 }
 
 // Decide applies the trigger rules to a waiting task: it is Running, Skipped, UpstreamFailed, or still Waiting.
-func Decide(n *Node, upstream func(*Node) Decision, skips Skips) Decision {
+func Decide(n *Node, stateOf func(*Node) Decision, skips Skips) Decision {
+	if n.IsTeardown() {
+		return decideTeardown(n, stateOf)
+	}
+	upstream := func(need *Node) Decision { return seenDownstream(need, stateOf) }
 	when := n.Task.When
 	var failure *Node
 	unfinished, succeeded := false, false
 	for _, need := range n.Needs {
-		switch s := upstream(need).State; {
+		seen := upstream(need)
+		switch s := seen.State; {
 		case !s.Ended():
 			// Wait even after a failure, so that a cleanup further downstream does not start while others run.
 			if when != api.WhenFailed || n.ReadsValuesOf(need) {
 				return Decision{State: Waiting}
 			}
 			unfinished = true
+		case seen.Overran && when == api.WhenFailed:
+			failure = need
 		case s == Succeeded:
 			succeeded = true
 		case s.IsFailure() && failure == nil:
@@ -96,17 +106,17 @@ func Decide(n *Node, upstream func(*Node) Decision, skips Skips) Decision {
 	case unfinished && failure == nil:
 		return Decision{State: Waiting}
 	case skips[n] != nil:
-		return Decision{Skipped, skips[n].Name + " has decided to skip it"}
+		return Decision{State: Skipped, Reason: skips[n].Name + " has decided to skip it"}
 	case len(n.Needs) == 0, when == api.WhenEnded, when == api.WhenFailed && failure != nil:
 		return Decision{State: Running}
 	case when == api.WhenFailed:
-		return Decision{Skipped, "no upstream task failed"}
+		return Decision{State: Skipped, Reason: "no upstream task failed"}
 	case failure != nil:
-		return Decision{UpstreamFailed, rootCause(failure, upstream(failure))}
+		return Decision{State: UpstreamFailed, Reason: rootCause(failure, upstream(failure))}
 	case succeeded:
 		return Decision{State: Running}
 	}
-	return Decision{Skipped, "all upstream tasks were skipped"}
+	return Decision{State: Skipped, Reason: "all upstream tasks were skipped"}
 }
 
 // rootCause names the task at which an upstream failure began.
@@ -124,21 +134,27 @@ func rootCause(n *Node, d Decision) string {
 // Preview returns the tasks that would run and be skipped in a run that begins with the given resolved tasks, if every
 // task that runs succeeds and skips nothing.
 func (g *Graph) Preview(resolved []*record.ResolvedTask) (run, skipped []*Node) {
-	states, skips := make([]State, len(g.Nodes)), Skips{}
+	decisions, skips := make([]Decision, len(g.Nodes)), Skips{}
 	for _, s := range resolved {
-		if n := g.Node(s.Task); n != nil && s.State.Terminal() {
-			states[n.Index] = StateOf(s.State)
+		n := g.Node(s.Task)
+		if n == nil {
+			continue
+		}
+		decisions[n.Index].NeedsTeardown = NeedsTeardown(s)
+		if s.State.Terminal() {
+			decisions[n.Index].State = StateOf(s.State)
 			skips.Add(ResolvedOutput(n, s))
 		}
 	}
-	upstream := func(n *Node) Decision { return Decision{State: states[n.Index]} }
+	stateOf := func(n *Node) Decision { return decisions[n.Index] }
 	for i, n := range g.Nodes {
-		if states[i].Ended() {
+		if decisions[i].State.Ended() {
 			continue
 		}
-		switch states[i] = Decide(n, upstream, skips).State; states[i] {
+		switch decisions[i] = Decide(n, stateOf, skips); decisions[i].State {
 		case Running:
-			states[i], run = Succeeded, append(run, n)
+			decisions[i] = Decision{State: Succeeded, NeedsTeardown: true}
+			run = append(run, n)
 		case Skipped:
 			skipped = append(skipped, n)
 		case Waiting, Succeeded, Failed, UpstreamFailed, Cancelled:

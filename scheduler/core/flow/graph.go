@@ -10,9 +10,10 @@ import (
 
 // Graph has the tasks of a workflow and their dependencies. It never changes, so all runs of a deploy share one.
 type Graph struct {
-	Spec  *api.Spec
-	Nodes []*Node // in topological order
-	Edges int
+	Spec      *api.Spec
+	Nodes     []*Node // in topological order
+	Teardowns []*Node // likewise
+	Edges     int
 	// NameBytes is the length of all task names together.
 	NameBytes int
 
@@ -27,8 +28,11 @@ type Node struct {
 	Rank  uint32 // position among the sorted names, by which records refer to it
 	Name  string
 	Task  *api.WorkflowTask
-	Needs []*Node // sorted by name
+	Needs []*Node // its direct upstream tasks, sorted by name
 	Next  []*Node // the tasks that need it
+
+	Setups    []*Node // the tasks that it undoes
+	Teardowns []*Node // the tasks that undo it
 
 	graph    *Graph
 	used     map[string]bool    // names of its values that other tasks read
@@ -39,12 +43,20 @@ type Node struct {
 // NewGraph returns the graph of a valid workflow.
 func NewGraph(spec *api.Spec) *Graph {
 	g := &Graph{Spec: spec, byName: make(map[string]*Node, len(spec.Tasks)), byJob: map[string][]*Node{}}
+	upstreams := spec.TaskUpstreams()
 	for i, name := range spec.TaskNames() {
 		n := &Node{Index: i, Name: name, Task: spec.Tasks[name], graph: g}
-		for _, need := range n.Task.AllNeeds() { // TaskNames leaves out a task if one of them is missing
+		for _, need := range upstreams[name] { // TaskNames leaves out a task if one of them is missing
 			upstream := g.byName[need]
 			n.Needs, upstream.Next = append(n.Needs, upstream), append(upstream.Next, n)
 			n.upstream.Or(&n.upstream, &upstream.upstream).SetBit(&n.upstream, upstream.Index, 1)
+		}
+		for _, undone := range n.Task.Undoes {
+			setup := g.byName[undone]
+			n.Setups, setup.Teardowns = append(n.Setups, setup), append(setup.Teardowns, n)
+		}
+		if n.IsTeardown() {
+			g.Teardowns = append(g.Teardowns, n)
 		}
 		for _, parameter := range slices.Sorted(maps.Keys(n.Task.Parameters)) {
 			n.addSource(n.Task.Parameters[parameter].From)
@@ -96,3 +108,6 @@ func (g *Graph) TasksThatRun(job string) []*Node { return g.byJob[job] }
 
 // ReadsValuesOf reports whether a parameter or the items of the task come from another one.
 func (n *Node) ReadsValuesOf(source *Node) bool { return n.sources[source] != nil }
+
+// IsDownstreamOf reports whether the task depends on another one, at any distance.
+func (n *Node) IsDownstreamOf(other *Node) bool { return n.upstream.Bit(other.Index) == 1 }

@@ -19,7 +19,7 @@ func NewMark(n *Node, values Values, actor string) (*record.ResolvedTask, error)
 		return nil, fmt.Errorf("%s cannot be marked: %w", n.Name, err)
 	}
 	for _, next := range n.Next {
-		if next.Task.When == api.WhenFailed || o.skips[next] {
+		if next.Task.When == api.WhenFailed || o.skips[next] && !next.IsTeardown() {
 			continue
 		}
 		for _, name := range next.sources[n] {
@@ -63,6 +63,9 @@ func IgnoredValues(task string, values Values) []string {
 
 // CarriedFailure returns the first task that stays failed in a waiting rerun created by a mark, or nil.
 func CarriedFailure(w *record.Run) *record.ResolvedTask {
+	if w.TeardownsOnly { // it waits for no marks
+		return nil
+	}
 	for _, s := range w.Resolved {
 		if w.State == record.RunState_RUN_STATE_WAITING && s.State == record.RunState_RUN_STATE_FAILED {
 			return s

@@ -24,7 +24,9 @@ func isUnrecorded(w *record.Run, all []*Task) bool {
 // migrate reconstructs the outcomes of a run that has begun.
 func migrate(w *record.Run, all []*Task) {
 	skips := Skips{}
-	upstream := func(n *Node) Decision { return Decision{all[n.Index].State, all[n.Index].Detail.Reason} }
+	upstream := func(n *Node) Decision {
+		return Decision{State: all[n.Index].State, Reason: all[n.Index].Detail.Reason}
+	}
 	for _, t := range all {
 		t.Detail = &record.OutcomeDetail{}
 		decision := Decide(t.Node, upstream, skips)

@@ -48,7 +48,7 @@ func ReasonOf(s *record.ResolvedTask) string {
 	case s.GetReason() != "" || s.GetState() != record.RunState_RUN_STATE_FAILED:
 		return s.GetReason()
 	case s.Run != "":
-		return "a mark does not retry other tasks, but a rerun does"
+		return "a mark or the retry of a teardown does not retry other tasks, but a rerun does"
 	}
 	return "the reason is not kept, since too many tasks of this run have failed: see those that failed first"
 }

@@ -74,9 +74,12 @@ func (o *Output) AddItem(item int, text []byte) {
 const skipValue = "skip"
 
 func (o *Output) addSkips(list string) {
+	if o.node.IsTeardown() { // reruns do not keep its values
+		return
+	}
 	for _, name := range List(list) {
 		switch n := o.node.graph.Node(name); {
-		case n != nil && n.upstream.Bit(o.node.Index) == 1:
+		case n != nil && n.IsDownstreamOf(o.node):
 			if o.skips == nil {
 				o.skips = map[*Node]bool{}
 			}

@@ -14,6 +14,7 @@ type Task struct {
 	*Node
 	State   State
 	Stopped bool                  // by the run's timeout
+	Overran bool                  // it had not ended by that timeout
 	Detail  *record.OutcomeDetail // never nil; must not be changed
 	Runs    []*record.Run         // in the order of their items
 	Settled *record.ResolvedTask  // nil if there is none
@@ -32,8 +33,12 @@ func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*
 		t := all[g.Node(name).Index]
 		return t.loadOutput(), t.State
 	}
+	sources.Partial = func(name string) *Output {
+		t := all[g.Node(name).Index]
+		return NewOutput(t.Node, t.WrittenValues().Text())
+	}
 	for i, n := range g.Nodes {
-		all[i] = &Task{Node: n, Runs: runs[n.Name], sources: sources}
+		all[i] = &Task{Node: n, Runs: runs[n.Name], sources: sources.For(n)}
 		slices.SortFunc(all[i].Runs, func(a, b *record.Run) int { return cmp.Compare(a.Parent.Item, b.Parent.Item) })
 	}
 	for _, s := range w.Resolved {
@@ -45,6 +50,7 @@ func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*
 		if int(o.Task) < len(g.byRank) && int(o.State) < len(stateNames) {
 			t := all[g.byRank[o.Task].Index]
 			t.State, t.Stopped, t.Detail = State(o.State), o.Stopped, o.Detail
+			t.Overran = o.Overran || o.Stopped && t.State == Running // earlier versions recorded only the stop
 		}
 	}
 	if w.StartedAt != 0 && isUnrecorded(w, all) {
@@ -82,19 +88,24 @@ func (t *Task) IsQueued() bool { return t.State == Running && len(t.Runs) == 0 }
 
 // StartsNoMore reports whether the items that have not started never will. w is the task's run.
 func (t *Task) StartsNoMore(w *record.Run) bool {
-	return t.State.Ended() || t.Stopped || w.Cancel || t.Settled.GetState().Terminal()
+	return t.State.Ended() || t.Stopped || t.IsCancelledBy(w) || t.Settled.GetState().Terminal()
 }
 
 // Reason explains the task's state. all has the tasks of its run w.
 func (t *Task) Reason(w *record.Run, all []*Task) string {
+	hasNotStarted := t.State == Waiting || t.IsQueued()
+	isStarved := w.Reason != "" && !w.TimedOut && !w.Cancel
 	switch {
-	case t.State == Waiting && (w.StartedAt == 0 || w.Cancel), t.IsQueued() && w.Reason != "" && !w.TimedOut:
+	case t.State == Waiting && w.StartedAt == 0, hasNotStarted && t.IsCancelledBy(w), t.IsQueued() && isStarved:
 		return w.Reason
 	case t.IsQueued() && t.Task.Pool != "":
 		return "waits for the pool " + t.Task.Pool
-	case t.State == Waiting, t.IsQueued():
+	case hasNotStarted:
 		var awaited []string
 		for _, n := range t.Needs {
+			if all[n.Index].State == Waiting && n.IsCancelledBy(w) {
+				continue
+			}
 			if t.State == Waiting && !all[n.Index].State.Ended() {
 				awaited = append(awaited, n.Name)
 			} else if t.State == Waiting && all[n.Index].stopping {

@@ -100,12 +100,18 @@ type Sources struct {
 	Parameters map[string]string // of the workflow's run
 	// Task returns the state of a task in this run, and its output if it has succeeded.
 	Task func(name string) (*Output, State)
+	// Partial returns the output of a task that has not succeeded, for teardowns. It may be nil.
+	Partial func(name string) *Output
 
-	lists map[string][]string // parameters that were split into items
+	isTeardown bool
+	lists      map[string][]string // parameters that were split into items
 }
 
 // output returns the output that has the value at a source such as extract.files, or nil if its task was skipped.
 func (s *Sources) output(from string) (*Output, error) {
+	if s.isTeardown {
+		return s.writtenOutput(from), nil
+	}
 	task, name := api.SplitSource(from)
 	switch o, state := s.Task(task); {
 	case state == Skipped:
@@ -152,6 +158,9 @@ func (s *Sources) Items(each *api.Each) (Items, error) {
 		return itemsOf(each.Items), nil
 	}
 	items, err := s.split(each.From)
+	if s.isTeardown {
+		items = items.withoutEmpty()
+	}
 	if err == nil && items.Len() > api.MaxItems {
 		return Items{}, fmt.Errorf("%s has %d items: at most %d are allowed", each.From, items.Len(), api.MaxItems)
 	}

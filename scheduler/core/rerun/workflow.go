@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -18,6 +16,8 @@ import (
 var (
 	errTooOld = errors.New(
 		"is too old, since it is no longer known what its tasks did: start a new run for its interval")
+	errNoTeardownRetry = errors.New("is too old, or superseded by a newer run of its interval: " +
+		"clean up by hand, and then mark its teardown")
 	errSucceeded = errors.New("has succeeded, so nothing has to run again: name a task in from, or start a new run")
 )
 
@@ -31,6 +31,43 @@ type Workflow struct {
 
 	From []string             // tasks to repeat with everything downstream, besides those that did not succeed
 	Mark *record.ResolvedTask // a task that a user marks; other failed tasks then stay failed
+	// RejectChangedInputs is for requests that have neither a preview nor a way to repeat a kept task.
+	RejectChangedInputs bool
+}
+
+// planner decides which tasks a rerun keeps.
+type planner struct {
+	Workflow
+	earlier map[string]*flow.Task
+	results map[string]*record.ResolvedTask // of keepTask, which joins the values of all items
+
+	undone, undoneSetups map[string]bool
+}
+
+func newPlanner(w Workflow) *planner {
+	p := &planner{Workflow: w, earlier: map[string]*flow.Task{}, results: map[string]*record.ResolvedTask{}}
+	for _, t := range w.Tasks {
+		p.earlier[t.Name] = t
+	}
+	p.findUndone()
+	return p
+}
+
+// earlierTask returns a task as it was in the earlier run. A new task was skipped.
+func (p *planner) earlierTask(n *flow.Node) *flow.Task {
+	return cmp.Or(p.earlier[n.Name], &flow.Task{Node: n, State: flow.Skipped})
+}
+
+// resolvedTasks returns what the rerun starts with.
+func (p *planner) resolvedTasks() ([]*record.ResolvedTask, error) {
+	if p.isTeardownsOnly() {
+		return p.keptForTeardowns(), nil
+	}
+	kept := p.keptWithSetups()
+	if warnings := p.staleInputWarnings(kept); p.RejectChangedInputs && len(warnings) > 0 {
+		return nil, fmt.Errorf("needs `perigee workflow rerun`, since %s", warnings[0])
+	}
+	return kept, p.checkTeardownValues(kept)
 }
 
 // Plan returns the run that continues the earlier one, and a preview of its tasks.
@@ -41,6 +78,8 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 		return core.NewRun{}, api.Rerunning{}, errUnfinished
 	case earlier.Missed > 1:
 		return core.NewRun{}, api.Rerunning{}, fmt.Errorf("stands for %d intervals: backfill them", earlier.Missed)
+	case w.isTeardownsOnly() && (w.SupersededBy != "" || w.Tasks == nil):
+		return core.NewRun{}, api.Rerunning{}, errNoTeardownRetry
 	case w.SupersededBy != "":
 		return core.NewRun{}, api.Rerunning{},
 			fmt.Errorf("is superseded by run %s of the same interval, so its results may be stale: "+
@@ -50,13 +89,17 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 	case earlier.State == record.RunState_RUN_STATE_SUCCEEDED && len(w.From) == 0 && w.Mark == nil:
 		return core.NewRun{}, api.Rerunning{}, errSucceeded
 	}
-	kept := w.keptTasks()
+	p := newPlanner(w)
+	kept, err := p.resolvedTasks()
+	if err != nil {
+		return core.NewRun{}, api.Rerunning{}, err
+	}
 	if core.KeptValuesSize(kept) > core.MaxKeptValues {
 		for i, s := range kept {
 			kept[i] = withUsedValues(w.Graph.Node(s.Task), s)
 		}
 	}
-	preview := w.preview(kept)
+	preview := p.preview(kept)
 	for _, name := range w.From {
 		if slices.Contains(preview.Skips, name) {
 			return core.NewRun{}, api.Rerunning{},
@@ -66,46 +109,47 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 	return core.NewRun{Parameters: explicitParameters(earlier), Group: earlier.Group,
 		RerunOf: earlier.Id, Flow: core.Flow{
 			Instant: earlier.Instant, Since: earlier.Since, Zone: earlier.Zone, MaxParallel: earlier.MaxParallel,
-			SkipUpstreamWait: earlier.SkipUpstreamWait, Settled: kept}}, preview, nil
+			SkipUpstreamWait: earlier.SkipUpstreamWait, Settled: kept,
+			FirstRun: cmp.Or(earlier.FirstRun, earlier.Id), TeardownsOnly: w.isTeardownsOnly()}}, preview, nil
 }
 
 // keptTasks returns the tasks and items that do not run again. It follows the table in docs/reference/workflow-rules.md.
-func (w Workflow) keptTasks() (kept []*record.ResolvedTask) {
-	earlier := make(map[string]*flow.Task, len(w.Tasks))
-	for _, t := range w.Tasks {
-		earlier[t.Name] = t
-	}
+// needed are the undone setups to repeat.
+func (p *planner) keptTasks(needed map[*flow.Node]bool) (kept []*record.ResolvedTask) {
 	forced, repeated, skips := map[*flow.Node]bool{}, map[*flow.Node]bool{}, flow.Skips{}
-	for _, name := range w.From {
-		forced[w.Graph.Node(name)] = true
+	for _, name := range p.From {
+		forced[p.Graph.Node(name)] = true
 	}
-	marked := w.Graph.Node(w.Mark.GetTask())
-	for _, n := range w.Graph.Nodes {
-		t := cmp.Or(earlier[n.Name], &flow.Task{State: flow.Skipped})
-		needsAny := func(set map[*flow.Node]bool) bool {
-			return slices.ContainsFunc(n.Needs, func(need *flow.Node) bool { return set[need] })
-		}
+	marked := p.Graph.Node(p.Mark.GetTask())
+	for _, n := range p.Graph.Nodes {
+		t := p.earlierTask(n)
 		var s *record.ResolvedTask
 		switch {
 		case n == marked:
-			s = w.Mark
+			s = p.Mark
+		case n.IsTeardown():
+			s = p.outstanding(n, !needsAny(n, repeated))
+			forced[n] = forced[n] || needsAny(n, forced)
+			repeated[n] = s != nil || needsAny(n, repeated)
 		case skips[n] != nil && t.State != flow.Succeeded:
 			forced[n] = false
-		case forced[n] || needsAny(forced):
+		case forced[n] || needsAny(n, forced):
 			forced[n], repeated[n] = true, true
-		case t.Settled.GetBy() != "":
+		case needed[n]:
+			repeated[n] = true
+		case t.Settled.GetBy() != "" && !p.undone[n.Name]:
 			s = t.Settled
-		case needsAny(repeated):
+		case needsAny(n, repeated):
 			repeated[n] = true
 		case t.State == flow.Succeeded:
-			s = w.keepTask(t)
+			s = p.keepTask(t)
 		case t.State == flow.Failed && marked != nil && !slices.Contains(n.Needs, marked):
-			s = w.keepFailure(t)
+			s = p.keepFailure(t)
 		default:
 			// A run that was cancelled before it began has decided nothing, so its kept results stay valid.
-			repeated[n] = earlier[n.Name] == nil || t.State == flow.Failed ||
-				t.State.IsFailure() && w.Earlier.StartedAt != 0
-			if items := keepItems(t); items != nil && n.Task.Each != nil {
+			wasDecided := p.Earlier.StartedAt != 0 || t.Settled.GetState().Terminal()
+			repeated[n] = p.earlier[n.Name] == nil || t.State.IsFailure() && wasDecided
+			if items := p.keepItems(t); items != nil && n.Task.Each != nil {
 				s = &record.ResolvedTask{Task: n.Name, Kept: items}
 			}
 		}
@@ -117,23 +161,41 @@ func (w Workflow) keptTasks() (kept []*record.ResolvedTask) {
 	return kept
 }
 
-func (w Workflow) keepTask(t *flow.Task) *record.ResolvedTask {
-	if t.Settled.GetState().Terminal() {
-		return t.Settled
-	}
-	return &record.ResolvedTask{Task: t.Name, State: record.RunState_RUN_STATE_SUCCEEDED, Values: t.Values().Text(),
-		Run: w.Earlier.Id, NoItems: t.Task.Each != nil && len(t.Runs) == 0 && len(t.Items()) == 0}
+// needsAny reports whether a direct upstream task is in a set. A teardown only waits for failure handlers.
+func needsAny(n *flow.Node, set map[*flow.Node]bool) bool {
+	return slices.ContainsFunc(n.Needs, func(need *flow.Node) bool {
+		return set[need] && !(n.IsTeardown() && need.Task.When == api.WhenFailed)
+	})
 }
 
-// keepFailure carries a task's failure over to the rerun. The reason stays in the run in which the task failed: a
-// thousand reasons would not fit in a record.
-func (w Workflow) keepFailure(t *flow.Task) *record.ResolvedTask {
-	return &record.ResolvedTask{Task: t.Name, State: record.RunState_RUN_STATE_FAILED,
-		Run: cmp.Or(t.Settled.GetRun(), w.Earlier.Id), Kept: keepItems(t)}
+func (p *planner) keepTask(t *flow.Task) *record.ResolvedTask {
+	if t.Settled.GetState().Terminal() {
+		return p.withUndone(t.Settled)
+	}
+	if p.results[t.Name] == nil {
+		p.results[t.Name] = p.withUndone(&record.ResolvedTask{Task: t.Name, State: record.RunState_RUN_STATE_SUCCEEDED,
+			Values: t.Values().Text(), Run: p.Earlier.Id,
+			NoItems: t.Task.Each != nil && len(t.Runs) == 0 && len(t.Items()) == 0})
+	}
+	return p.results[t.Name]
+}
+
+// keepFailure carries a failed or cancelled task over to the rerun. The reason stays in the run in which the task
+// ended: a thousand reasons would not fit in a record.
+func (p *planner) keepFailure(t *flow.Task) *record.ResolvedTask {
+	s := &record.ResolvedTask{Task: t.Name, State: record.RunState_RUN_STATE_FAILED,
+		Run: cmp.Or(t.Settled.GetRun(), p.Earlier.Id), Kept: p.keepItems(t), Values: t.WrittenValues().Text()}
+	if t.State != flow.Failed {
+		s.State = record.RunState_RUN_STATE_CANCELLED
+	}
+	return s
 }
 
 // keepItems returns the items of a task that have succeeded in its run or an earlier one, nil if there are none.
-func keepItems(t *flow.Task) *record.KeptItems {
+func (p *planner) keepItems(t *flow.Task) *record.KeptItems {
+	if p.undoneSetups[t.Name] {
+		return nil
+	}
 	if len(t.Runs) == 0 {
 		return t.Settled.GetKept()
 	}
@@ -164,6 +226,7 @@ func compact(kept *record.KeptItems) *record.KeptItems {
 func withUsedValues(n *flow.Node, s *record.ResolvedTask) *record.ResolvedTask {
 	used := n.UsedValues()
 	trimmed := &record.ResolvedTask{Task: s.Task, State: s.State, By: s.By, Run: s.Run, NoItems: s.NoItems,
+		Undone: s.Undone, WasSetup: s.WasSetup, Outstanding: s.Outstanding,
 		Values: flow.ParseValues(s.Values).Only(used).Text()}
 	if flow.CanKeep(n, s.Kept) {
 		kept := &record.KeptItems{Digests: s.Kept.Digests, Only: used}
@@ -175,9 +238,13 @@ func withUsedValues(n *flow.Node, s *record.ResolvedTask) *record.ResolvedTask {
 	return trimmed
 }
 
-func (w Workflow) preview(kept []*record.ResolvedTask) api.Rerunning {
-	out := api.Rerunning{Run: w.Earlier.Id, Tasks: []string{}, Warnings: w.staleInputWarnings(kept)}
-	runs, skipped := w.Graph.Preview(kept)
+func (p *planner) preview(kept []*record.ResolvedTask) api.Rerunning {
+	out := api.Rerunning{Run: p.Earlier.Id, Tasks: []string{}, Warnings: p.removedTeardownWarnings()}
+	runs, skipped := p.Graph.Preview(kept)
+	if !p.isTeardownsOnly() {
+		out.Warnings = slices.Concat(p.staleInputWarnings(kept), p.handlerWarnings(kept), p.undoneWarnings(kept, runs),
+			out.Warnings)
+	}
 	for _, n := range runs {
 		out.Tasks = append(out.Tasks, n.Name)
 	}
@@ -187,7 +254,7 @@ func (w Workflow) preview(kept []*record.ResolvedTask) api.Rerunning {
 	for _, s := range kept {
 		if s.State == record.RunState_RUN_STATE_SUCCEEDED {
 			out.Keeps = append(out.Keeps, s.Task)
-		} else if n := flow.CountKept(w.Graph.Node(s.Task), s.Kept); n > 0 {
+		} else if n := flow.CountKept(p.Graph.Node(s.Task), s.Kept); n > 0 {
 			if out.KeptItems == nil {
 				out.KeptItems = map[string]int{}
 			}
@@ -195,26 +262,4 @@ func (w Workflow) preview(kept []*record.ResolvedTask) api.Rerunning {
 		}
 	}
 	return out
-}
-
-// staleInputWarnings warns of the first kept task whose inputs a deploy has changed.
-func (w Workflow) staleInputWarnings(kept []*record.ResolvedTask) []string {
-	isKept := map[string]bool{}
-	for _, s := range kept {
-		isKept[s.Task] = s.By == ""
-	}
-	for _, t := range w.Tasks {
-		n := w.Graph.Node(t.Name)
-		if !isKept[t.Name] || n == t.Node {
-			continue
-		}
-		otherItems := t.State == flow.Succeeded && !reflect.DeepEqual(t.Task.Each, n.Task.Each)
-		if otherItems || !maps.Equal(t.Task.Parameters, n.Task.Parameters) ||
-			!slices.Equal(t.Task.AllNeeds(), n.Task.AllNeeds()) {
-			return []string{fmt.Sprintf(
-				"results of %s are kept, although its parameters, items or upstream tasks have changed: "+
-					"--task %[1]s repeats it", t.Name)}
-		}
-	}
-	return nil
 }

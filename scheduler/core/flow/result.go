@@ -1,0 +1,54 @@
+package flow
+
+import "github.com/perigee-sched/perigee/scheduler/record"
+
+// Result is how a workflow run ends, or would end so far.
+type Result string
+
+// The results of a run, as handlers and teardowns are told them.
+const (
+	RunSucceeded Result = "succeeded"
+	RunFailed    Result = "failed"
+	RunCancelled Result = "cancelled"
+	RunTimedOut  Result = "timed_out"
+)
+
+// Tally says which states occur among the tasks of a run.
+type Tally struct {
+	Failed, Cancelled, UpstreamFailed, Overran bool
+}
+
+// Add counts a task.
+func (t *Tally) Add(state State, overran bool) {
+	t.Failed = t.Failed || state == Failed
+	t.Cancelled = t.Cancelled || state == Cancelled
+	t.UpstreamFailed = t.UpstreamFailed || state == UpstreamFailed
+	t.Overran = t.Overran || overran
+}
+
+// SoFar returns the result of an active run, for its handlers and teardowns.
+func (t *Tally) SoFar(w *record.Run) Result {
+	switch {
+	case t.Overran:
+		return RunTimedOut
+	case w.Cancel && t.Cancelled:
+		return RunCancelled
+	case t.Failed, t.Cancelled, t.UpstreamFailed:
+		return RunFailed
+	}
+	return RunSucceeded
+}
+
+// Result returns the result of a run whose tasks have all ended.
+func (g *Graph) Result(w *record.Run, t *Tally) Result {
+	isCancelled := w.Cancel && (t.Cancelled || len(g.Teardowns) == 0)
+	switch {
+	case t.Overran, isCancelled && w.TimedOut:
+		return RunTimedOut
+	case w.Replaced && t.Failed: // nobody has decided to ignore the failure
+		return RunFailed
+	case isCancelled, w.TeardownsOnly && t.Cancelled && !t.Failed:
+		return RunCancelled
+	}
+	return t.SoFar(w)
+}

@@ -1,0 +1,114 @@
+package rerun
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// maxNamedTasks is how many tasks a warning names outside its command.
+const maxNamedTasks = 5
+
+// handlerWarnings warns if the rerun keeps results that a handler may have deleted.
+func (p *planner) handlerWarnings(kept []*record.ResolvedTask) []string {
+	isKept := map[string]bool{}
+	for _, s := range kept {
+		hasResults := s.State == record.RunState_RUN_STATE_SUCCEEDED || s.Kept != nil
+		isKept[s.Task] = hasResults && s.Task != p.Mark.GetTask()
+	}
+	var handlers []string
+	atRisk := map[*flow.Node]bool{}
+	for _, handler := range p.Tasks {
+		if !handler.IsHandler() || !hasRun(handler) || p.Graph.Node(handler.Name).IsTeardown() {
+			continue
+		}
+		for _, t := range p.Tasks {
+			if isKept[t.Name] && handler.IsDownstreamOf(t.Node) {
+				atRisk[p.Graph.Node(t.Name)] = true
+				handlers = append(handlers, handler.Name)
+			}
+		}
+		handlers = slices.Compact(handlers)
+	}
+	var results, first []*flow.Node
+	for _, n := range p.Graph.Nodes {
+		if !atRisk[n] {
+			continue
+		}
+		results = append(results, n)
+		if !slices.ContainsFunc(first, n.IsDownstreamOf) {
+			first = append(first, n)
+		}
+	}
+	if len(results) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s ran after %s, and may have deleted results that the rerun keeps. "+
+		"To repeat them, cancel the rerun if it is unfinished, and run %s", english.List(handlers, maxNamedTasks),
+		english.ListFunc(results, maxNamedTasks, func(n *flow.Node) string { return n.Name }), p.command(first...))}
+}
+
+// command returns the quoted command that repeats tasks.
+func (p *planner) command(tasks ...*flow.Node) string {
+	words := []string{"perigee workflow rerun", p.Earlier.Job + "/" + p.Earlier.Id}
+	for _, n := range tasks {
+		words = append(words, "--task", n.Name)
+	}
+	return "`" + strings.Join(words, " ") + "`"
+}
+
+// undoneWarnings warns of the first undone setup that is not repeated only because of a mark. runs are the tasks that
+// the rerun runs.
+func (p *planner) undoneWarnings(kept []*record.ResolvedTask, runs []*flow.Node) []string {
+	for _, s := range kept {
+		if !p.undoneSetups[s.Task] || s.State != record.RunState_RUN_STATE_SUCCEEDED {
+			continue
+		}
+		setup := p.Graph.Node(s.Task)
+		if i := slices.IndexFunc(runs, func(n *flow.Node) bool { return n.Uses(setup) }); i >= 0 {
+			return []string{fmt.Sprintf("a teardown has undone %s, and because of a mark, %s runs without repeating "+
+				"it. To repeat it, cancel the rerun if it is unfinished, and run %s",
+				setup.Name, runs[i].Name, p.command(setup))}
+		}
+	}
+	return nil
+}
+
+// removedTeardownWarnings warns of the first unsuccessful teardown that the new definition lacks.
+func (p *planner) removedTeardownWarnings() []string {
+	for _, t := range p.Tasks {
+		if t.IsTeardown() && p.isOutstanding(t.Node) && !p.Graph.Node(t.Name).IsTeardown() {
+			return []string{fmt.Sprintf("resources may remain: the teardown %s did not succeed, "+
+				"and the workflow no longer has it", t.Name)}
+		}
+	}
+	return nil
+}
+
+// staleInputWarnings warns of the first kept task whose inputs a deploy has changed.
+func (w Workflow) staleInputWarnings(kept []*record.ResolvedTask) []string {
+	isKept := map[string]bool{}
+	for _, s := range kept {
+		isKept[s.Task] = s.By == "" && !s.Outstanding
+	}
+	for _, t := range w.Tasks {
+		n := w.Graph.Node(t.Name)
+		if !isKept[t.Name] || n == t.Node {
+			continue
+		}
+		otherItems := t.State == flow.Succeeded && !reflect.DeepEqual(t.Task.Each, n.Task.Each)
+		if otherItems || !maps.Equal(t.Task.Parameters, n.Task.Parameters) ||
+			!slices.Equal(t.Task.AllNeeds(), n.Task.AllNeeds()) {
+			return []string{fmt.Sprintf(
+				"results of %s are kept, although its parameters, items or upstream tasks have changed: "+
+					"--task %[1]s repeats it", t.Name)}
+		}
+	}
+	return nil
+}
