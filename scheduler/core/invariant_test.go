@@ -150,7 +150,9 @@ func (w *world) checkAccounts(pending map[string]int, parts map[*job]int) {
 				active[j.team] += len(r.workflow.tasks)
 			}
 			needsSlot := r.rec.AwaitsSlot && r.task.rec.NotBefore <= w.now
-			if (r.heap != nil) != (r.rec.State == runWaiting || r.workflow != nil || needsSlot) {
+			s := r.workflowTask()
+			awaitsResume := s != nil && r.heap == &s.paused && r.parent.isPausing(s.node)
+			if (r.heap != nil) != (r.rec.State == runWaiting || r.workflow != nil || needsSlot || awaitsResume) {
 				w.t.Fatalf("run %s of %s is %s, and in the heap %v", r.rec.Id, j.rec.Key, r.rec.State, r.heap)
 			}
 		}
