@@ -113,6 +113,13 @@ groups:
         annotations:
           summary: "events of the last hour are missing at the firehose's destination"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeefirehoseincomplete
+      - alert: PerigeeWebhooksFailing
+        expr: max(perigee_webhooks_failing) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "deliveries to {{ $value }} webhooks are failing"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeewebhooksfailing
       - alert: PerigeeServerSetsOutdated
         expr: perigee_announce_waiting_changes > 0
         for: 1m

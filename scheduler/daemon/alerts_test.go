@@ -88,6 +88,7 @@ var healthy = map[string]string{
 	`perigee_firehose_lag_seconds{instance="s1"}`:                      "2x75",
 	`perigee_firehose_expired_entries_total{instance="s1"}`:            "5x75",
 	`perigee_firehose_refused_events_total{instance="s1"}`:             "0x75",
+	`perigee_webhooks_failing{instance="s1"}`:                          "0x75",
 	`perigee_announce_waiting_changes{instance="s1"}`:                  "0x75",
 	`perigee_events_total{instance="s1",type="job.balancer_failed"}`:   "1x75",
 	`perigee_quarantined{instance="s1"}`:                               "0x75",
@@ -144,6 +145,8 @@ func TestAlerts_Fire(t *testing.T) {
 		{changes{"perigee_firehose_lag_seconds": "301x75"}, "PerigeeFirehoseBehind"},
 		{changes{"perigee_firehose_expired": "5x50 6x25"}, "PerigeeFirehoseIncomplete"},
 		{changes{"perigee_firehose_refused": "0x50 6x25"}, "PerigeeFirehoseIncomplete"},
+		{changes{"perigee_webhooks_failing": "0x50 1x25"}, "PerigeeWebhooksFailing"},
+		{changes{"perigee_webhooks_failing": "0x62 1x13"}, ""}, // a consumer is being restarted
 		{changes{"perigee_announce_waiting_changes": "1x75"}, "PerigeeServerSetsOutdated"},
 		{changes{"perigee_events_total": "1x62 5x13"}, "PerigeeLoadBalancerFails"},
 		{changes{"perigee_quarantined": "0x50 1x25"}, "PerigeeQuarantine"},
