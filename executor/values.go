@@ -16,23 +16,44 @@ import (
 // valuesFile is the file in the sandbox to which a run writes values for downstream workflow tasks.
 const valuesFile = "perigee-values"
 
-// collectValues reads the values that a successful run has written. If they cannot be read, it fails the run, because
-// downstream tasks depend on them.
+// collectValues reads the values that a run has written. If those of a successful run cannot be read, it fails the run,
+// because downstream tasks depend on them. Only teardowns take the values of an unsuccessful run.
 func (t *task) collectValues(o *outcome) {
 	t.values = ""
-	if t.definition.Run == "" || o.state != agent.Finished {
+	if t.definition.Run == "" {
 		return
 	}
-	values, err := t.readValues()
-	if err != nil {
+	if o.state == agent.Finished {
+		values, err := t.readValues()
+		if err == nil {
+			t.values = values
+			return
+		}
 		o.state, o.message = agent.Failed, "cannot use $PERIGEE_VALUES: "+err.Error()
-		return
 	}
-	t.values = values
+	if t.definition.HasTeardowns {
+		t.collectPartialValues(o)
+	}
 }
 
 // readValues returns the values as JSON, "" if there are none.
 func (t *task) readValues() (string, error) {
+	text, err := t.readValuesFile()
+	switch {
+	case err != nil:
+		return "", err
+	case len(text) > api.MaxValues:
+		return "", fmt.Errorf("it is larger than %d KiB: write larger results to a store, and only their location here",
+			api.MaxValues>>10)
+	}
+	if err := t.checkNoSecrets(text); err != nil {
+		return "", err
+	}
+	return api.ValuesJSON(text)
+}
+
+// readValuesFile returns the text of the file, or its beginning if that exceeds api.MaxValues.
+func (t *task) readValuesFile() (string, error) {
 	f, err := t.root.OpenFile(valuesFile, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -45,17 +66,7 @@ func (t *task) readValues() (string, error) {
 		return "", errors.Join(err, errors.New("it is not a file"))
 	}
 	text, err := io.ReadAll(io.LimitReader(f, api.MaxValues+1))
-	switch {
-	case err != nil:
-		return "", err
-	case len(text) > api.MaxValues:
-		return "", fmt.Errorf("it is larger than %d KiB: write larger results to a store, and only their location here",
-			api.MaxValues>>10)
-	}
-	if err := t.checkNoSecrets(string(text)); err != nil {
-		return "", err
-	}
-	return api.ValuesJSON(string(text))
+	return string(text), err
 }
 
 // checkNoSecrets rejects values that contain a secret. Passing them on would disclose it, and masking it would corrupt

@@ -82,3 +82,38 @@ func TestValues_OfHooksAreReportedAsIgnored(t *testing.T) {
 	require.JSONEq(t, `{"a":"1"}`, end.report.Values)
 	require.Contains(t, end.Message, "a hook's changes to $PERIGEE_VALUES were ignored")
 }
+
+// setupDefinition returns the definition of a task in a workflow with teardowns.
+func setupDefinition(command string) *api.Definition {
+	d := runDefinition(command)
+	d.HasTeardowns = true
+	return d
+}
+
+func TestValues_OfAFailedRunAreOnlyForTeardowns(t *testing.T) {
+	t.Parallel()
+	const command = `printf replica=r1 > "$PERIGEE_VALUES"; exit 3`
+	require.Empty(t, start(t, runDefinition(command)).await("FAILED").report.Values)
+	require.JSONEq(t, `{"replica":"r1"}`, start(t, setupDefinition(command)).await("FAILED").report.Values)
+}
+
+func TestValues_ForTeardownsLeaveOutUnusableLines(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ write, message string }{
+		"malformed": {`echo oops`, "teardowns do not get 1 unusable line"},
+		"secret":    {`echo place=orders`, "teardowns do not get 1 unusable line"},
+		"cut off":   {`printf 'path=/%0600d' 0; exit 1`, "teardowns do not get 1 unusable line"},
+		"too large": {`printf 'a=%070000d\n' 0`, "too large, so teardowns get only 1 line"},
+		"as JSON":   {`printf a=; head -c 40000 /dev/zero | tr '\0' '"'; echo`, "so teardowns get only 1 line"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := newSecretServer(t, map[string]string{"DB_USER": "orders"})
+			d := withSecrets(setupDefinition(`{ echo replica=r1; `+c.write+`; } > "$PERIGEE_VALUES"`),
+				map[string]api.Secret{"DB_USER": {From: "db#user"}})
+			end := start(t, d, withSchedulers(server.URL)).await("FAILED")
+			require.JSONEq(t, `{"replica":"r1"}`, end.report.Values)
+			require.Contains(t, end.Message, c.message)
+		})
+	}
+}
