@@ -16,6 +16,7 @@ type Attention struct {
 	Deploy      uint32          `json:"deploy,omitempty"`       // number of the deploy that failed
 	Group       string          `json:"group,omitempty"`        // build or backfill with failed runs
 	Run         string          `json:"run,omitempty"`          // ID of the newest run that failed or was missed
+	Teardown    string          `json:"teardown,omitempty"`     // name of the teardown that failed in that run
 	Task        string          `json:"task,omitempty"`         // ID of a task with the problem
 	Volume      string          `json:"volume,omitempty"`       // ID of a persistent volume with the problem
 	Agent       string          `json:"agent,omitempty"`        // ID of the agent with the problem

@@ -214,9 +214,16 @@ func (c *Client) StartRuns(ctx context.Context, job string, runs []api.NewRun, o
 		body: api.StartRuns{Runs: runs}}, o)
 }
 
-// CancelRun cancels a run.
+// CancelRun cancels a run. A workflow's run still runs its teardowns.
 func (c *Client) CancelRun(ctx context.Context, job, id string, o WriteOptions) (*api.Written, error) {
 	return c.writeJob(ctx, jobWrite{method: http.MethodDelete, job: job, rest: "/runs/" + url.PathEscape(id)}, o)
+}
+
+// CancelRunSkippingTeardowns is like CancelRun, but also stops the teardowns, so resources may remain. It also applies
+// to a run that is already being cancelled.
+func (c *Client) CancelRunSkippingTeardowns(ctx context.Context, job, id string, o WriteOptions) (*api.Written, error) {
+	return c.writeJob(ctx, jobWrite{method: http.MethodDelete, job: job, rest: "/runs/" + url.PathEscape(id),
+		query: url.Values{"skip_teardowns": {"true"}}}, o)
 }
 
 // KillTask kills a task. An instance of a service restarts. A run is retried as if it had failed.

@@ -223,6 +223,13 @@ groups:
         annotations:
           summary: "{{ or $labels.job `further jobs` }}: a run failed, and no later one has succeeded"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#runfailed
+      - alert: TeardownFailed
+        expr: perigee_job_trouble{reason="teardown_failed"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.job `further jobs` }}: a teardown failed, so resources may remain"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#teardownfailed
       # Builds fail in the course of normal work, so this leaves time for a fix.
       - alert: RunGroupFailed
         expr: perigee_job_trouble{reason="group_failed"} > 0

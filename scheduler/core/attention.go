@@ -25,11 +25,16 @@ func (op ReportAttention) apply(rq *requests) (Result, *Error) {
 		switch j := rq.jobByKey[c.Job]; {
 		case c.Job == "" && c.isNew(rq.cluster.Attention):
 			rq.recordAttention(&rq.editCluster().Attention, c)
-		case j != nil && !j.rec.Removing && c.isNew(j.rec.Attention):
+		case j != nil && IsReportable(j.rec, c.Reason) && c.isNew(j.rec.Attention):
 			rq.recordAttention(&rq.editJob(j).Attention, c)
 		}
 	}
 	return Result{}, nil
+}
+
+// IsReportable reports whether a problem of a job gets events. A removal resolves all but failed teardowns.
+func IsReportable(j *record.Job, reason api.AttentionReason) bool {
+	return !j.Removing || reason == api.AttentionTeardownFailed
 }
 
 func (c AttentionChange) isNew(open []string) bool {

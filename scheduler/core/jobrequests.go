@@ -148,6 +148,7 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 		return Result{}, conflict("run %s of %s needs %s: wait for it, or cancel it", w.rec.Id, w.rec.Job, j.rec.Key)
 	}
 	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)
+	warnings = append(warnings, j.failedTeardownWarnings()...)
 	rq.setIntent(j.rec.Key, rq.nextIntent(j.rec.Key, intent.Removal, rq.actor))
 	rq.noteRemoval(j.rec.Key)
 	result := rq.jobs.removeJob(j, rq.actor)

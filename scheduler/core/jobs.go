@@ -15,6 +15,9 @@ import (
 func (js *jobs) removeJob(j *job, actor string) Result {
 	result := js.bumpRevision(j)
 	js.editJob(j).Removing = true
+	if len(j.failedTeardowns()) > 0 {
+		js.editResults(j).FailedTeardowns = nil
+	}
 	if r := j.inProgress(); r != nil {
 		js.rollouts.endDeploy(j, r.deploy, deployCancelled, "the job is removed")
 	}
@@ -42,6 +45,9 @@ func (js *jobs) removeIfDone(j *job) {
 	if !j.rec.Removing || j.live > 0 || j.runs.n > 0 || j.accepted.n > 0 || j.upstreams != nil || j.gone {
 		return
 	}
+	if len(j.failedTeardowns()) > 0 { // they failed during the removal, and nothing else would tell their owners
+		return
+	}
 	if js.dependents.activeRunUsing(j) != nil { // a deploy removed this task job while another workflow still runs it
 		js.touchAt(j, js.now+pollInterval)
 		return
@@ -51,6 +57,7 @@ func (js *jobs) removeIfDone(j *job) {
 		return
 	}
 	js.removeTaskJobs(j, byPerigee)
+	js.resolveAttention(j)
 	js.editJob(j)
 	js.keepRevision(j)
 	j.gone = true

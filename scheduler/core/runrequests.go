@@ -126,6 +126,10 @@ func (op MarkTask) subject(rq *requests) subject { return rq.runSubject(op.Job, 
 
 func (op MarkTask) apply(rq *requests) (Result, *Error) {
 	rq.note("succeeded", truncateAudit(op.Task))
+	if j := rq.jobByKey[op.Job]; j != nil && j.rec.Removing && rq.workflows.dropFailedTeardowns(j, op.isOf) {
+		rq.touch(j) // its removal has waited for this
+		return Result{Job: j.rec.Key, Revision: j.rec.Revision, Runs: []string{op.Run}, Changed: true}, nil
+	}
 	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.workflows.markTask(j, op, rq.actor) })
 }
 

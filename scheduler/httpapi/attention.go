@@ -37,11 +37,13 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, deployProblems(v, r.Intent, f.latest, now)...)
 		all = append(all, f.sourceProblems...)
 		all = append(all, autoscaleProblems(r)...)
+		all = append(all, teardownProblems(r)...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
 		all = append(all, s.marathonProblems(r.Key)...)
 	} else {
 		all = append(all, dependencyProblems(v, r, f, time.Now())...)
+		all = append(all, teardownProblems(r)...)
 	}
 	for i := range all {
 		all[i].Job = r.Key

@@ -50,11 +50,14 @@ func (s *common) attentionChanges(v *engine.View) []core.AttentionChange {
 	}
 	all := diffAttention("", v.Cluster().GetAttention(), s.clusterProblems(v))
 	v.Jobs("", func(r *record.Job) bool {
-		if r.Workflow != "" || r.OneOff != "" || r.Removing {
+		if r.Workflow != "" || r.OneOff != "" {
 			return true
 		}
 		if f := s.factsOf(v, r); f.quarantine == nil { // core changes no quarantined job
-			all = append(all, diffAttention(r.Key, r.Attention, s.attentionOf(v, r, f))...)
+			problems := slices.DeleteFunc(s.attentionOf(v, r, f), func(a api.Attention) bool {
+				return !core.IsReportable(r, a.Reason)
+			})
+			all = append(all, diffAttention(r.Key, r.Attention, problems)...)
 		}
 		return true
 	})

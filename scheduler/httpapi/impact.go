@@ -73,7 +73,7 @@ func levelOf(a api.Attention, job *api.Impact, f *jobFacts) api.ImpactLevel {
 	case api.AttentionDeployFailed:
 		return api.ImpactFailedChange
 	case api.AttentionRunFailed, api.AttentionGroupFailed, api.AttentionRunMissed, api.AttentionRunBlocked,
-		api.AttentionRunLate:
+		api.AttentionRunLate, api.AttentionTeardownFailed:
 		return api.ImpactFailedRun
 	default:
 	}

@@ -130,6 +130,19 @@ func runProblems(r *record.Job, blocked *record.Run) (all []api.Attention) {
 	return all
 }
 
+// teardownProblems returns the unresolved failures of a workflow's teardowns, newest first.
+func teardownProblems(r *record.Job) (all []api.Attention) {
+	for _, t := range slices.Backward(r.Results.GetFailedTeardowns()) {
+		summary := "resources may remain"
+		if r.Removing {
+			summary += ", and the removal waits until you mark the teardown"
+		}
+		all = append(all, api.Attention{Reason: api.AttentionTeardownFailed, Run: t.Run, Teardown: t.Task,
+			At: record.OptionalTime(t.FailedAt), Message: problemMessage(summary, "teardown "+t.Reason)})
+	}
+	return all
+}
+
 // lastResult returns a job's newest unresolved failure, or else how its last run ended. It is nil before the first.
 func lastResult(r *record.Job) *api.RunResult {
 	if sets := r.Results.GetFailures(); len(sets) > 0 {

@@ -220,11 +220,12 @@ func (s runHandlers) getRun(ctx context.Context, v *engine.View, in *runInput) (
 
 type cancelRunInput struct {
 	JobPath
-	Run string `path:"run" maxLength:"255" doc:"ID of the run"`
+	Run           string `path:"run" maxLength:"255" doc:"ID of the run"`
+	SkipTeardowns bool   `query:"skip_teardowns" doc:"Also stop or skip the teardowns of a workflow's run"`
 }
 
 func (s runHandlers) cancelRun(ctx context.Context, in *cancelRunInput) (*opResponse[api.Written], error) {
-	return s.executeJobWrite(ctx, core.CancelRun{Job: in.key(), Run: in.Run})
+	return s.executeJobWrite(ctx, core.CancelRun{Job: in.key(), Run: in.Run, SkipTeardowns: in.SkipTeardowns})
 }
 
 type listRunsInput struct {

@@ -150,7 +150,8 @@ func (s workflowHandlers) succeed(
 }
 
 // strandedTeardown returns the run in which the requested task failed as a teardown, if no rerun can record its mark:
-// that run is superseded or too old, or a deploy has removed the teardown. The mark then only resolves the problem.
+// that run is superseded or too old, or the teardown or its workflow was removed. The mark then only resolves the
+// problem.
 func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput) (run string) {
 	reader := s.newChainReader(s.Scheduler.View(), in.key())
 	for _, t := range reader.v.Job(in.key()).GetResults().GetFailedTeardowns() {
@@ -158,8 +159,8 @@ func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput
 			run = t.Run
 		}
 	}
-	if run == "" {
-		return ""
+	if run == "" || reader.v.Job(in.key()).Removing {
+		return run
 	}
 	w, err := reader.latest(ctx, run)
 	if err != nil {

@@ -129,15 +129,15 @@ func (f *workflowReader) apiRun(ctx context.Context, w *record.Run, tasks []*flo
 func taskProgress(v *engine.View, w *record.Run, t *flow.Task) api.TaskProgress {
 	d := t.Detail
 	p := api.TaskProgress{Name: t.Name, Job: cmp.Or(t.Task.Run, api.PartKey(w.Job, t.Name)), When: t.Task.When,
-		State: t.State.String(), Run: d.Run, Earlier: t.Settled.GetRun(), MarkedBy: t.Settled.GetBy(),
-		ReadyAt: record.OptionalTime(d.ReadyAt), QueuedAt: record.OptionalTime(d.QueuedAt),
+		Undoes: t.Task.Undoes, State: t.State.String(), Run: d.Run, Earlier: t.Settled.GetRun(),
+		MarkedBy: t.Settled.GetBy(), ReadyAt: record.OptionalTime(d.ReadyAt), QueuedAt: record.OptionalTime(d.QueuedAt),
 		StartedAt: record.OptionalTime(d.StartedAt)}
 	for _, n := range t.Needs {
 		p.Needs = append(p.Needs, n.Name)
 	}
 	if t.IsQueued() {
 		p.State = flow.Waiting.String()
-	} else if t.State == flow.Waiting && w.Cancel {
+	} else if t.State == flow.Waiting && t.IsCancelledBy(w) {
 		// A cancelled run records no outcomes of the tasks that it has not reached.
 		p.State = flow.Cancelled.String()
 	}

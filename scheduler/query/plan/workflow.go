@@ -51,6 +51,7 @@ func (p *planner) planWorkflow(cancelled func() error) {
 	for _, warning := range p.submitted.JobWarnings() {
 		p.warnf("%s", warning)
 	}
+	p.suggestTeardowns()
 	if p.isPaused() {
 		p.warnf("the job is paused: nothing starts until it is resumed")
 	}
