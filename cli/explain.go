@@ -116,7 +116,7 @@ func jobProblems(j *api.Job) []string {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionTasksUnreachable && j.Tasks.UnconfirmedEndpoints > 0 {
 			all = append(all, a.Message+".")
-		} else if a.Reason == api.AttentionUnlisted {
+		} else if a.Reason == api.AttentionUnlisted || a.Reason == api.AttentionTeardownFailed {
 			all = append(all, a.Message+".")
 		}
 	}

@@ -28,7 +28,7 @@ JOB/RUN cancels a run. If you name its TASK instead, the run is retried as its j
 			"  perigee kill web/devel/hello/0 --grace 0s",
 		ValidArgsFunction: completeFirst(a, taskNames),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := parseTarget(args[0])
+			t, err := resolveRun(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ JOB/RUN cancels a run. If you name its TASK instead, the run is retried as its j
 					"which `perigee task show %s` shows", args[0])
 			}
 			if t.isRun() {
-				return cancelRun(cmd.Context(), a.output, c, t)
+				return cancelRun(cmd.Context(), a.output, c, t, false)
 			}
 			id, others := t.task, ""
 			if id == "" {

@@ -27,7 +27,7 @@ new runs count instead of the old ones. Flags such as --memory give them other r
 			"  perigee rerun ci/prod/test --group build-812 --wait",
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := parseTarget(args[0])
+			t, err := resolveRun(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}

@@ -100,7 +100,7 @@ func detailsCommand(kind api.Kind, a api.Attention) string {
 		return fmt.Sprintf("deploy show %s %d", a.Job, a.Deploy)
 	case a.Group != "":
 		return fmt.Sprintf("run list %s --state failed --group '%s'", a.Job, strings.ReplaceAll(a.Group, "'", `'\''`))
-	case a.Reason == api.AttentionRunFailed && kind == api.KindWorkflow:
+	case a.Reason == api.AttentionTeardownFailed, a.Reason == api.AttentionRunFailed && kind == api.KindWorkflow:
 		return "workflow show " + a.Job + "/" + a.Run
 	case a.Reason == api.AttentionRunFailed:
 		return "logs " + a.Job + "/" + a.Run + " --stderr"

@@ -83,23 +83,29 @@ func pulseCommand(a *app) *cobra.Command {
 
 func cancelCommand(a *app) *cobra.Command {
 	var reason, group string
+	var skipTeardowns bool
 	c := &cobra.Command{
 		Use: "cancel JOB [NUMBER]|JOB/RUN|GROUP", Short: "Cancel a deploy, runs or a deploy group",
 		Args: cobra.RangeArgs(1, 2),
 		Long: `Cancels the deploy of a job that is in progress: its instances return to the earlier spec.
 With a NUMBER, only that deploy is cancelled. JOB/RUN kills a run, which is not retried,
 and JOB --group does that for all runs of a group. GROUP cancels the deploys of all jobs in
-a deploy group.`,
+a deploy group.
+
+` + cancelWorkflowHelp,
 		Example: "  perigee cancel web/prod/checkout --reason 'wrong branch'\n" +
 			"  perigee cancel ci/prod/test --group build-812",
 		ValidArgsFunction: completeDeploys(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := parseTarget(args[0])
+			t, err := resolveRun(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
 			_, instance := t.instance()
 			switch {
+			case skipTeardowns && !t.isRun():
+				return usageErrorf("--skip-teardowns is for one run of a workflow: " +
+					"write `perigee cancel JOB/RUN --skip-teardowns`")
 			case group != "" && (len(args) > 1 || t.job == "" || t.rest != ""):
 				return usageErrorf("--group is a group of a job's runs: write `perigee cancel JOB --group GROUP`")
 			case group != "":
@@ -109,7 +115,7 @@ a deploy group.`,
 			case instance:
 				return usageErrorf("%s is an instance: `perigee kill %s` ends its task", args[0], args[0])
 			case t.isRun():
-				return cancelRun(cmd.Context(), a.output, c, t)
+				return cancelRun(cmd.Context(), a.output, c, t, skipTeardowns)
 			case t.task != "":
 				return cancelGroup(cmd.Context(), a.output, c, t.task, reason)
 			}
@@ -132,6 +138,7 @@ a deploy group.`,
 	}
 	c.Flags().StringVar(&reason, "reason", "", "reason, stored with the deploy or the runs")
 	c.Flags().StringVar(&group, "group", "", "cancel all unfinished runs in this group")
+	addSkipTeardownsFlag(c, &skipTeardowns)
 	return c
 }
 
@@ -145,8 +152,8 @@ func cancelRuns(ctx context.Context, o *output, c *client.Client, job string, r 
 		fmt.Sprintf("%s has no unfinished runs in group %s.", job, r.Group))
 }
 
-func cancelRun(ctx context.Context, o *output, c *client.Client, t target) error {
-	w, err := c.CancelRun(ctx, t.job, t.rest, client.WriteOptions{})
+func cancelRun(ctx context.Context, o *output, c *client.Client, t target, skipTeardowns bool) error {
+	w, err := requestCancel(ctx, c, t, skipTeardowns)
 	if err != nil {
 		return err
 	}

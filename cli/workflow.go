@@ -102,10 +102,25 @@ func printWorkflowRun(o *output, r *api.WorkflowRun, definition string) {
 	if hint := failureLogsHint(r); hint != "" {
 		o.printf("\n%s.\n", hint)
 	}
+	printTeardownRepairs(o, r)
 }
 
-// workflowTaskNote returns the NOTE column of a workflow task: who marked it, the run it was kept from, the progress of
-// its items, and its reason.
+// printTeardownRepairs prints the commands that resolve the unsuccessful teardowns of a finished run.
+func printTeardownRepairs(o *output, r *api.WorkflowRun) {
+	if r.StartedAt == nil || r.EndedAt == nil {
+		return
+	}
+	for _, t := range r.Tasks {
+		if isUnsuccessful := t.State == "failed" || t.State == "cancelled"; isUnsuccessful && len(t.Undoes) > 0 {
+			o.printf("\nThe teardown %[1]s did not succeed, so resources may remain.\n"+
+				"  To retry it:               perigee workflow rerun %[2]s/%[3]s --task %[1]s\n"+
+				"  After cleaning up by hand: perigee workflow mark %[2]s/%[3]s %[1]s\n", t.Name, r.Job, r.ID)
+		}
+	}
+}
+
+// workflowTaskNote returns the NOTE column of a workflow task: what it undoes, who marked it, the run it was kept from,
+// the progress of its items, and its reason.
 func workflowTaskNote(t api.TaskProgress) string {
 	items, kept := "", ""
 	if t.Items != nil {
@@ -125,7 +140,8 @@ func workflowTaskNote(t api.TaskProgress) string {
 	if t.KeptItems > 0 {
 		kept = fmt.Sprintf("%d kept", t.KeptItems)
 	}
-	return joinNonEmpty("; ", prefixed("marked by ", t.MarkedBy), prefixed("in run ", t.Earlier), items, kept, t.Reason)
+	return joinNonEmpty("; ", prefixed("undoes ", strings.Join(t.Undoes, ", ")), prefixed("marked by ", t.MarkedBy),
+		prefixed("in run ", t.Earlier), items, kept, t.Reason)
 }
 
 func workflowTaskRow(o *output, t api.TaskProgress) []string {
@@ -203,25 +219,6 @@ apply to that one. Other failed tasks are not retried: mark them too, or rerun.`
 				}
 			}
 			return printWritten(a.output, w, message, args[1]+" had succeeded already.")
-		}),
-	}
-}
-
-func workflowCancelCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use: "cancel JOB/RUN", Short: "Cancel a run of a workflow, with its tasks", Args: cobra.ExactArgs(1),
-		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
-		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := runTarget(cmd.Context(), c, args[0])
-			if err != nil {
-				return err
-			}
-			w, err := c.CancelRun(cmd.Context(), t.job, t.rest, client.WriteOptions{})
-			if err != nil {
-				return err
-			}
-			return printWritten(a.output, w, "Run "+t.rest+" is cancelled. It ends when its tasks have stopped.",
-				"Run "+t.rest+" was cancelled already.")
 		}),
 	}
 }

@@ -29,8 +29,11 @@ func workflowRerunCommand(a *app) *cobra.Command {
 		Use: "rerun JOB/RUN…|JOB --from DATE", Short: "Repeat runs from where they failed, or from a task",
 		Args: cobra.MinimumNArgs(1),
 		Long: `Starts a new run for each run, with the newest definition. It repeats the tasks and items that did not
-succeed, and the tasks downstream of them, such as a cleanup. Branch decisions are kept. With --task,
+succeed, and the tasks downstream of them, such as a teardown. Branch decisions are kept. With --task,
 a task runs again with everything downstream of it. A run that has a rerun already stands for that rerun.
+
+If a repeated task needs a task that a teardown has undone, both run again. If --task names only
+teardowns, nothing else runs.
 
 --from (or --since) and --to choose runs by the start of their interval: those that did not succeed,
 or with --all, all.`,

@@ -98,8 +98,13 @@ func (s *Server) addRunPages() {
 	})
 	s.addActions(runRoute, &action{name: "cancel", operation: "cancel-run", label: "Cancel", danger: true,
 		explain: "Stops the run's tasks, and starts no new ones.",
-		do: func(v *visit, _ url.Values) (string, string, error) {
-			_, err := v.CancelRun(v.ctx(), v.job(), v.arg("run"), writeOptions())
+		fields:  func(v *visit) ([]field, error) { return v.skipTeardownsFields(), nil },
+		do: func(v *visit, form url.Values) (string, string, error) {
+			cancel := v.CancelRun
+			if form.Get(skipTeardownsField) != "" {
+				cancel = v.CancelRunSkippingTeardowns
+			}
+			_, err := cancel(v.ctx(), v.job(), v.arg("run"), writeOptions())
 			return "The run is cancelled.", "", err
 		}})
 	s.addActions(jobRoute, &action{name: "cancel-runs", operation: "cancel-runs", label: "Cancel runs", danger: true,

@@ -58,7 +58,8 @@ func (v *visit) unsuccessfulRuns(runs []string) []string {
 func rerunAction() *action {
 	return &action{name: "again", operation: "rerun", label: "Run again",
 		explain: "Starts new runs for the same intervals, with the newest definition. " +
-			"Succeeded tasks and items are kept, unless you choose their task or an upstream task runs again.",
+			"Succeeded tasks and items are kept, unless you choose their task, an upstream task runs again, " +
+			"or a teardown has undone a task that is needed.",
 		fields: func(v *visit) ([]field, error) {
 			runs := v.r.URL.Query()["run"]
 			if n := len(runs); n == 0 || n > maxReruns {
@@ -163,6 +164,19 @@ func ignoreAfterFields(workflow *api.Spec) []field {
 		return nil
 	}
 	return []field{{Name: "ignore_after", Label: "Do not wait for upstream jobs", Type: "checkbox"}}
+}
+
+const skipTeardownsField = "skip_teardowns"
+
+// skipTeardownsFields returns the option of a cancel to stop teardowns too, if the page's run has any.
+func (v *visit) skipTeardownsFields() []field {
+	r, err := v.WorkflowRun(v.ctx(), v.job(), v.arg("run"))
+	isTeardown := func(t api.TaskProgress) bool { return len(t.Undoes) > 0 }
+	if err != nil || !slices.ContainsFunc(r.Tasks, isTeardown) { // the runs of other kinds of jobs have no tasks
+		return nil
+	}
+	return []field{{Name: skipTeardownsField, Label: "Also stop the teardowns", Type: "checkbox",
+		Help: "Otherwise they still run, and the run ends after them. Stopping them may leave resources behind."}}
 }
 
 // markSucceededAction returns the action that marks a task as succeeded.

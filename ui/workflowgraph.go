@@ -36,8 +36,9 @@ func (p *workflowRunPage) Graph() template.HTML {
 // definitionGraph draws the tasks of a workflow without states.
 func definitionGraph(workflow *api.Spec) template.HTML {
 	var tasks []api.TaskProgress
+	upstreams := workflow.TaskUpstreams()
 	for _, name := range workflow.TaskNames() {
-		tasks = append(tasks, api.TaskProgress{Name: name, Needs: workflow.Tasks[name].AllNeeds()})
+		tasks = append(tasks, api.TaskProgress{Name: name, Needs: upstreams[name]})
 	}
 	return taskGraph(tasks, func(group []int) box {
 		b := box{name: groupName(tasks, group)}
@@ -56,6 +57,9 @@ func describeDefinition(t *api.WorkflowTask) string {
 	}
 	if t.When != "" && t.When != api.WhenSucceeded {
 		traits = append(traits, "when "+string(t.When))
+	}
+	if t.IsTeardown() {
+		traits = append(traits, "undoes "+strings.Join(t.Undoes, " "))
 	}
 	if t.Pool != "" {
 		traits = append(traits, "pool "+t.Pool)
