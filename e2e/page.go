@@ -61,6 +61,11 @@ var (
 	ShownCommand = regexp.MustCompile(`(?m)^\$ (perigee .*)$`)
 )
 
+// SalesWithHandler returns the guide's first workflow with a handler in place of its teardown, so reruns keep items.
+func SalesWithHandler(t *testing.T) string {
+	return strings.Replace(GuideFile(t, "sales.yaml"), "undoes: [create]", "needs: [publish]\n    when: ended", 1)
+}
+
 // GuideFile returns a job file of docs/users/workflows.md.
 func GuideFile(t *testing.T, name string) string {
 	page, err := os.ReadFile("../../docs/users/workflows.md")

@@ -171,7 +171,8 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 		screenshotWorkflow(w, *chromium.Screenshot)
 		return
 	}
-	for _, name := range []string{"sales.yaml", "mail.yaml", "report.yaml"} {
+	w.DeployText(e2e.SalesWithHandler(t))
+	for _, name := range []string{"mail.yaml", "report.yaml"} {
 		w.DeployText(e2e.GuideFile(t, name))
 	}
 	sales := w.JobName("sales")
@@ -206,6 +207,7 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 	b.Click("Retry failures")
 	b.AwaitText("For 2026-01-05 02:30 CET.")
 	b.AwaitText("Keeps 2 items of transform.")
+	b.AwaitText("may have deleted results that the rerun keeps")
 	b.Do("rerun", chromedp.Click("dialog button.primary"))
 	b.AwaitText("repeats ")
 	b.Open("/ui/jobs/" + sales + "/runs/" + w.FinishedRun(sales).ID + "/tasks/transform")

@@ -31,7 +31,7 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 			"Started 1 run, for 2026-01-05")
 	}
 	r, run := w.FinishedRun(sales), sales+"/2026-01-05"
-	require.Equal(t, map[string]string{"succeeded": "extract clean", "failed": "transform",
+	require.Equal(t, map[string]string{"succeeded": "create extract drop", "failed": "transform",
 		"upstream_failed": "publish"}, tasksByState(r))
 	require.Regexp(t, `^transform\[apac\] failed: `, r.Reason)
 	require.Contains(t, w.Must("workflow", "show", run), "2026-01-05 02:30 to 2026-01-06 02:30 Europe/Berlin")
@@ -50,14 +50,41 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 	require.Contains(t, w.Must("workflow", "list"), sales)
 
 	w.DeployText(regexp.MustCompile(`.*= apac.*\n`).ReplaceAllString(e2e.GuideFile(t, "sales.yaml"), ""))
-	require.Regexp(t, `transform publish clean +extract, 2 items of transform +-\n`,
-		w.Must("workflow", "rerun", run, "--wait"))
+	require.Regexp(t, `create transform publish drop +extract +-\n`, w.Must("workflow", "rerun", run, "--wait"))
 	require.Contains(t, w.Must("workflow", "show", run), "state       succeeded")
 	require.Equal(t, "succeeded", w.FinishedRun(sales).State)
 	require.Equal(t, "published [\"42\",\"42\",\"42\"]\n", w.Must("logs", run+"/publish"))
-	require.Empty(t, w.Must("logs", run+"/transform[emea]"), "a kept item has its log in the earlier run")
+	require.Equal(t, "dropped staging-"+r.ID+"\n", w.Must("logs", run+"/drop"), "a rerun has the first run's names")
 	require.Equal(t, "succeeded", w.FinishedRun(report).State)
 	require.Equal(t, "send │ sent the report for 2026-01-05\n", w.Must("logs", report+"/2026-01-05"))
+}
+
+// Without a teardown, a rerun keeps what has succeeded, and warns that the handler may have deleted it.
+func TestWorkflowGuide_RepairsARunWithAHandler(t *testing.T) {
+	w := e2e.Begin(t)
+	sales := w.JobName("sales")
+	w.DeployText(e2e.SalesWithHandler(t))
+	w.Must("workflow", "backfill", sales, "--from", "2026-01-05", "--to", "2026-01-06")
+	failed, run := w.FinishedRun(sales), sales+"/2026-01-05"
+
+	w.DeployText(regexp.MustCompile(`.*= apac.*\n`).ReplaceAllString(e2e.SalesWithHandler(t), ""))
+	rerun := w.CLI("workflow", "rerun", run, "--wait")
+	require.Zero(t, rerun.Code, rerun.Stderr)
+	require.Regexp(t, `transform publish drop +create extract, 2 items of transform +-\n`, rerun.Stdout)
+	require.Contains(t, rerun.Stderr, "perigee workflow rerun "+sales+"/"+failed.ID+" --task create --task extract")
+	require.Empty(t, w.Must("logs", run+"/transform[emea]"), "a kept item has its log in the earlier run")
+
+	require.Regexp(t, `create extract transform publish drop +- +-\n`,
+		w.Must("workflow", "rerun", sales+"/"+failed.ID, "--task", "create", "--task", "extract", "--wait"))
+}
+
+func TestWorkflowGuide_CleansUp(t *testing.T) {
+	w := e2e.Begin(t)
+	export := w.JobName("export")
+	w.DeployText(e2e.GuideFile(t, "export.yaml"))
+	logs := w.Must("run", export, "--logs")
+	replica := "replica-" + w.FinishedRun(export).ID
+	require.Regexp(t, `(?s)created `+replica+`\n.*exported from `+replica+`.*dropped `+replica+`, outcome succeeded\n`, logs)
 }
 
 func TestWorkflowGuide_Branches(t *testing.T) {
