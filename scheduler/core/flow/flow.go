@@ -76,6 +76,13 @@ func (s Skips) Add(o *Output) {
 	}
 }
 
+// AddResolved adds the branch decisions of a resolved task. One that did not succeed has values only for teardowns.
+func (s Skips) AddResolved(n *Node, resolved *record.ResolvedTask) {
+	if resolved.State == record.RunState_RUN_STATE_SUCCEEDED {
+		s.Add(ResolvedOutput(n, resolved))
+	}
+}
+
 // Decide applies the trigger rules to a waiting task: it is Running, Skipped, UpstreamFailed, or still Waiting.
 func Decide(n *Node, stateOf func(*Node) Decision, skips Skips) Decision {
 	if n.IsTeardown() {
@@ -143,7 +150,7 @@ func (g *Graph) Preview(resolved []*record.ResolvedTask) (run, skipped []*Node) 
 		decisions[n.Index].NeedsTeardown = NeedsTeardown(s)
 		if s.State.Terminal() {
 			decisions[n.Index].State = StateOf(s.State)
-			skips.Add(ResolvedOutput(n, s))
+			skips.AddResolved(n, s)
 		}
 	}
 	stateOf := func(n *Node) Decision { return decisions[n.Index] }

@@ -38,6 +38,7 @@ type Node struct {
 	used     map[string]bool    // names of its values that other tasks read
 	sources  map[*Node][]string // names of the values that it reads, by task
 	upstream big.Int            // has the bit of each task that is upstream of it, at any distance
+	covered  []*Node            // see findCovered
 }
 
 // NewGraph returns the graph of a valid workflow.
@@ -71,6 +72,7 @@ func NewGraph(spec *api.Spec) *Graph {
 		g.Edges += len(n.Needs)
 		g.NameBytes += len(name)
 	}
+	g.findCovered()
 	for i, name := range slices.Sorted(maps.Keys(g.byName)) {
 		n := g.byName[name]
 		n.Rank, g.byRank = uint32(i), append(g.byRank, n)

@@ -35,7 +35,7 @@ func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*
 	}
 	sources.Partial = func(name string) *Output {
 		t := all[g.Node(name).Index]
-		return NewOutput(t.Node, t.WrittenValues().Text())
+		return NewOutput(t.Node, PartialValues(t.Node, t.Settled, t.itemValues()).Text())
 	}
 	for i, n := range g.Nodes {
 		all[i] = &Task{Node: n, Runs: runs[n.Name], sources: sources.For(n)}

@@ -37,6 +37,27 @@ func decideTeardown(n *Node, stateOf func(*Node) Decision) Decision {
 	return Decision{State: Skipped, Reason: "there is nothing to undo in this run"}
 }
 
+// findCovered gives each teardown the tasks whose failures it passes on: its direct upstream tasks, and those that the
+// teardowns among them cover.
+func (g *Graph) findCovered() {
+	sets := make(map[*Node]*big.Int, len(g.Teardowns))
+	for _, teardown := range g.Teardowns {
+		set := new(big.Int)
+		for _, need := range teardown.Needs {
+			set.SetBit(set, need.Index, 1)
+			if need.IsTeardown() {
+				set.Or(set, sets[need])
+			}
+		}
+		sets[teardown] = set
+		for _, n := range g.Nodes[:teardown.Index] {
+			if set.Bit(n.Index) == 1 {
+				teardown.covered = append(teardown.covered, n)
+			}
+		}
+	}
+}
+
 // seenDownstream returns the state of a task for the trigger rules of its downstream tasks. A teardown passes on the
 // failures that it has cleaned up after, so that nothing is published from a failed run.
 func seenDownstream(n *Node, stateOf func(*Node) Decision) Decision {
@@ -44,7 +65,7 @@ func seenDownstream(n *Node, stateOf func(*Node) Decision) Decision {
 	if !n.IsTeardown() || !seen.State.Ended() {
 		return seen
 	}
-	for _, need := range n.Needs {
+	for _, need := range n.covered {
 		upstream := stateOf(need)
 		if !upstream.State.Ended() {
 			return Decision{State: Waiting}

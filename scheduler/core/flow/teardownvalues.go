@@ -19,34 +19,44 @@ func PartialValues(n *Node, resolved *record.ResolvedTask, items [][]byte) Value
 			names = append(names, n.ValuesTakenBy(next)...)
 		}
 	}
-	switch {
-	case len(names) == 0:
+	if len(names) == 0 {
 		return nil
-	case len(items) == 0:
-		return ParseValues(resolved.GetValues()).Only(names)
-	case n.Task.Each == nil:
-		return ParseValues(items[0]).Only(names)
 	}
 	taken := make([][]byte, len(items))
 	for i, text := range items {
 		taken[i] = ParseValues(text).Only(names).Text()
 	}
-	return Join(taken)
+	return joinPartial(n, resolved, taken).Only(names)
 }
 
-// WrittenValues returns the values of the task that teardowns get, however it has ended.
+func joinPartial(n *Node, resolved *record.ResolvedTask, items [][]byte) Values {
+	switch {
+	case len(items) == 0:
+		return ParseValues(resolved.GetValues())
+	case n.Task.Each == nil:
+		return ParseValues(items[0])
+	}
+	return Join(items)
+}
+
+// WrittenValues returns the values of the task, however it has ended. They include those that no teardown takes, since
+// a deploy may repair a teardown by giving it one.
 func (t *Task) WrittenValues() Values {
 	if t.State == Succeeded {
 		return t.Values()
 	}
-	var items [][]byte
+	return joinPartial(t.Node, t.Settled, t.itemValues())
+}
+
+// itemValues returns the encoded values of each item.
+func (t *Task) itemValues() (items [][]byte) {
 	if t.Task.Each == nil && len(t.Runs) > 0 {
-		items = append(items, t.ownValues())
+		return [][]byte{t.ownValues()}
 	}
 	for _, item := range t.Items() {
 		items = append(items, item.Values)
 	}
-	return PartialValues(t.Node, t.Settled, items)
+	return items
 }
 
 // For returns the sources of a task's inputs. For a teardown, no value is missing: it is empty instead.

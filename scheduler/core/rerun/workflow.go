@@ -155,7 +155,7 @@ func (p *planner) keptTasks(needed map[*flow.Node]bool) (kept []*record.Resolved
 		}
 		if s != nil {
 			kept = append(kept, s)
-			skips.Add(flow.ResolvedOutput(n, s))
+			skips.AddResolved(n, s)
 		}
 	}
 	return kept
@@ -184,7 +184,10 @@ func (p *planner) keepTask(t *flow.Task) *record.ResolvedTask {
 // ended: a thousand reasons would not fit in a record.
 func (p *planner) keepFailure(t *flow.Task) *record.ResolvedTask {
 	s := &record.ResolvedTask{Task: t.Name, State: record.RunState_RUN_STATE_FAILED,
-		Run: cmp.Or(t.Settled.GetRun(), p.Earlier.Id), Kept: p.keepItems(t), Values: t.WrittenValues().Text()}
+		Run: cmp.Or(t.Settled.GetRun(), p.Earlier.Id), Kept: p.keepItems(t)}
+	if len(p.Graph.Teardowns) > 0 {
+		s.Values = t.WrittenValues().Text()
+	}
 	if t.State != flow.Failed {
 		s.State = record.RunState_RUN_STATE_CANCELLED
 	}
