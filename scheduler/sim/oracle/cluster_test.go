@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,9 +44,14 @@ type cluster struct {
 
 // launch is a task definition as an executor receives it.
 type launch struct {
-	Task, Job, Run string
-	Parameters     values
-	killed         bool
+	api.Definition
+	at             int64     // Unix ms
+	alongside      []*launch // the tasks that were running at that time
+	part           itemKey
+	killedAt       int64
+	valuesIfKilled values
+	written        values
+	succeeded      bool
 }
 
 const agent = "agent"
@@ -150,17 +156,19 @@ func (c *cluster) perform(call core.Call) {
 			if c.live[l.Task] != nil {
 				failf("task %s was launched twice", l.Task)
 			}
-			c.live[l.Task] = new(launch)
-			must(json.Unmarshal(l.Definition, c.live[l.Task]))
-			c.fresh = append(c.fresh, c.live[l.Task])
+			launched := &launch{at: c.now, alongside: slices.Collect(maps.Values(c.live))}
+			must(json.Unmarshal(l.Definition, &launched.Definition))
+			launched.part = c.itemKeyOf(launched)
+			c.live[l.Task] = launched
+			c.fresh = append(c.fresh, launched)
 			c.inbox = append(c.inbox, core.Accepted{Tasks: []string{l.Task}})
-			c.update(l.Task, core.MesosRunning, nil)
+			c.update(l.Task, core.MesosRunning, nil, c.now)
 		}
 	case core.Kill:
 		if l := c.live[call.Task]; l != nil && c.slowKills {
-			l.killed = true
+			l.killedAt = cmp.Or(l.killedAt, c.now)
 		} else if l != nil {
-			c.end(call.Task, core.MesosKilled, nil)
+			c.end(l, core.MesosKilled, l.valuesIfKilled, c.now)
 		}
 	case core.Reconcile:
 		for _, id := range slices.Sorted(maps.Keys(c.live)) {
@@ -201,28 +209,27 @@ func (c *cluster) newID() string {
 	return strconv.Itoa(c.serial)
 }
 
-func (c *cluster) update(id string, state core.MesosState, report *api.Report) {
+func (c *cluster) update(id string, state core.MesosState, report *api.Report, at int64) {
 	c.inbox = append(c.inbox, core.Update{
 		Task: id, Agent: agent, State: state, Source: core.SourceExecutor, UUID: []byte(c.newID()), Report: report,
+		Timestamp: at,
 	})
 }
 
-func (c *cluster) end(id string, state core.MesosState, report *api.Report) {
-	delete(c.live, id)
-	c.update(id, state, report)
-	c.inbox = append(c.inbox, core.ExecutorExited{Agent: agent, Executor: id})
-}
-
-func (c *cluster) succeed(id string, v values) {
-	report := &api.Report{Exited: true}
-	if len(v) > 0 {
-		report.Values = toJSON(v)
+// end reports that a task has ended at a time, in Unix ms, and has written some values.
+func (c *cluster) end(l *launch, state core.MesosState, v values, at int64) {
+	report := &api.Report{Phase: api.PhaseEnd, Exited: true}
+	if state != core.MesosFinished {
+		report.ExitCode = 1
 	}
-	c.end(id, core.MesosFinished, report)
-}
-
-func (c *cluster) fail(id string) {
-	c.end(id, core.MesosFailed, &api.Report{Exited: true, ExitCode: 1})
+	if len(v) > 0 && (state == core.MesosFinished || l.HasTeardowns) {
+		report.Values = toJSON(v)
+		l.written = v
+	}
+	l.succeeded = state == core.MesosFinished
+	delete(c.live, l.Task)
+	c.update(l.Task, state, report, at)
+	c.inbox = append(c.inbox, core.ExecutorExited{Agent: agent, Executor: l.Task})
 }
 
 func (c *cluster) deliver() {

@@ -22,6 +22,7 @@ type apiRun struct {
 	ID, State string
 	RerunOf   string `json:"rerun_of"`
 	Interval  apiInterval
+	StartedAt *time.Time `json:"started_at"`
 	Tasks     []apiTask
 }
 
@@ -30,6 +31,7 @@ type apiTask struct {
 	MarkedBy    string `json:"marked_by"`
 	Values      values
 	Items       counts
+	Earlier     string
 }
 
 type counts struct{ Total, Succeeded, Failed, Cancelled int }
@@ -89,8 +91,12 @@ func (r *run) show() apiRun {
 		return shown
 	}
 	shown.Interval = r.interval.show()
-	for _, t := range r.tasks {
+	for _, defined := range r.spec.tasks {
+		t := r.task(defined.name)
 		task := apiTask{Name: t.name, State: t.state}
+		if t.state == waiting && r.skipTeardowns {
+			task.State = cancelled
+		}
 		if t.marked {
 			task.MarkedBy = "user"
 		}
@@ -111,8 +117,10 @@ func (s *scenario) path(r *run) string { return r.job.runsPath() + "/" + s.ids[r
 // compareChanges compares the tasks in Mesos, and the runs that have changed in the model. Reads take most of
 // the time, so it samples the changes of unfinished runs.
 func (s *scenario) compareChanges() {
-	for _, j := range s.jobs {
+	var finished []*run
+	for _, j := range filter(s.jobs, (*job).exists) {
 		s.identifyRuns(j)
+		s.compareAttention(j)
 		for _, r := range j.runs {
 			if hasEnded(r.state) && strings.HasPrefix(s.compared[r], r.state) {
 				continue
@@ -123,10 +131,28 @@ func (s *scenario) compareChanges() {
 				if hasEnded(r.state) || *everyChange || s.sampling.IntN(4) == 0 {
 					s.compareDetails(r)
 				}
+				if hasEnded(r.state) {
+					finished = append(finished, r)
+				}
 			}
 		}
 	}
-	s.compareLaunches()
+	fresh := s.cluster.takeLaunches()
+	s.compareLaunches(fresh)
+	s.checkResources(fresh, finished)
+}
+
+func (s *scenario) compareAttention(j *job) {
+	var want, got []string
+	for t := range j.attention {
+		want = append(want, s.ids[t.firstRun]+" "+t.name)
+	}
+	for _, t := range s.cluster.View().Job(jobPrefix + j.name).GetResults().GetFailedTeardowns() {
+		got = append(got, t.FirstRun+" "+t.Task)
+	}
+	slices.Sort(want)
+	slices.Sort(got)
+	expect("teardowns of "+j.name+" that need attention", want, got)
 }
 
 // identifyRuns finds the IDs of the model's new runs.
@@ -155,8 +181,8 @@ func (s *scenario) compareRun(r *run, got apiRun) {
 	slices.SortFunc(got.Tasks, func(a, b apiTask) int { return cmp.Compare(a.Name, b.Name) })
 	expect("run "+r.String(), r.show(), got)
 	expect("run that "+r.String()+" repeats", s.ids[r.rerunOf], got.RerunOf)
-	for n, shown := range got.Tasks {
-		if t := r.tasks[n]; t.hasOwnItems() {
+	for _, shown := range got.Tasks {
+		if t := r.task(shown.Name); t.hasOwnItems() {
 			want := counts{len(t.items), t.count(succeeded), t.count(failed), t.count(cancelled)}
 			expect("item counts of "+r.String()+" "+t.name, want, shown.Items)
 		}
@@ -169,6 +195,9 @@ func (s *scenario) compareDetails(r *run) {
 	var got apiRun
 	s.cluster.get(s.path(r), &got)
 	s.compareRun(r, got)
+	if r.job.removed && (hasEnded(r.state) || len(r.teardowns()) == 0) { // its child runs may be gone
+		return
+	}
 	for _, shown := range got.Tasks {
 		t := r.task(shown.Name)
 		if t.state == succeeded && !maps.Equal(t.values, shown.Values) {
@@ -193,7 +222,7 @@ func (s *scenario) compareItems(r *run, t *task) {
 
 // compareAll compares the lists of runs and of gaps.
 func (s *scenario) compareAll() {
-	for _, j := range s.jobs {
+	for _, j := range filter(s.jobs, (*job).exists) {
 		var runs page[apiRun]
 		s.cluster.get(j.runsPath()+"?limit=100", &runs)
 		expect("number of runs of "+j.name, len(j.runs), len(runs.Items))
@@ -220,14 +249,13 @@ func (s *scenario) comparePreview(r *run, got apiRerun) {
 }
 
 // compareLaunches checks that each running item has one task, always the same, and that there was no other launch.
-func (s *scenario) compareLaunches() {
+func (s *scenario) compareLaunches(launches []*launch) {
 	fresh := map[itemKey]*launch{}
-	for _, l := range s.cluster.takeLaunches() {
-		p := s.cluster.itemKeyOf(l)
-		if fresh[p] != nil {
-			failf("%+v was launched twice", p)
+	for _, l := range launches {
+		if fresh[l.part] != nil {
+			failf("%+v was launched twice", l.part)
 		}
-		fresh[p] = l
+		fresh[l.part] = l
 	}
 	live := 0
 	for _, j := range s.jobs {
@@ -239,10 +267,12 @@ func (s *scenario) compareLaunches() {
 				}
 				s.launches[i.item] = fresh[p]
 				expect("parameters of "+i.String(), i.parameters(), fresh[p].Parameters)
+				s.compareVariables(i, fresh[p])
+				s.writeEarly(i)
 				delete(fresh, p)
 			}
 			l := s.launches[i.item]
-			if killed := l.killed || s.cluster.live[l.Task] == nil; killed != i.item.stopping {
+			if killed := l.killedAt != 0 || s.cluster.live[l.Task] == nil; killed != i.item.stopping {
 				expect(i.String()+" was killed", i.item.stopping, killed)
 			}
 		}
@@ -251,6 +281,45 @@ func (s *scenario) compareLaunches() {
 		failf("unexpected launches: %+v", slices.Collect(maps.Keys(fresh)))
 	}
 	expect("number of tasks in Mesos", live, len(s.cluster.live))
+}
+
+const (
+	outcomeVariable     = "PERIGEE_WORKFLOW_OUTCOME"
+	failedTasksVariable = "PERIGEE_FAILED_TASKS"
+)
+
+// expectedOutcome returns got if the rules allow it. An item may or may not be told of other tasks that end at the
+// moment at which it starts.
+func (i runningItem) expectedOutcome(got outcome) outcome {
+	before, after := i.item.earliestOutcome, i.run.outcome()
+	contains := func(all, names []string) bool {
+		return !some(names, func(name string) bool { return !slices.Contains(all, name) })
+	}
+	isBetween := contains(got.failedTasks, before.failedTasks) && contains(after.failedTasks, got.failedTasks)
+	if isBetween && (got.name == before.name || got.name == after.name) {
+		return got
+	}
+	return after
+}
+
+func (s *scenario) compareVariables(i runningItem, l *launch) {
+	if i.run.job.isCron {
+		return
+	}
+	want := values{"PERIGEE_WORKFLOW": jobPrefix + i.run.job.name, "PERIGEE_WORKFLOW_RUN": s.ids[i.run.firstOfChain()]}
+	if i.run.rerunOf != nil {
+		want["PERIGEE_WORKFLOW_RERUN"] = s.ids[i.run]
+	}
+	got := l.Variables("/sandbox")
+	maps.DeleteFunc(got, func(name, _ string) bool {
+		return !strings.HasPrefix(name, "PERIGEE_WORKFLOW") && name != failedTasksVariable
+	})
+	if i.task.isHandler() || i.task.isTeardown() {
+		o := i.expectedOutcome(outcome{got[outcomeVariable], strings.Fields(got[failedTasksVariable])})
+		want[outcomeVariable] = o.name
+		want[failedTasksVariable] = strings.Join(o.failedTasks, " ")
+	}
+	expect("variables of "+i.String(), want, got)
 }
 
 // itemKey identifies the item that a task was launched for.

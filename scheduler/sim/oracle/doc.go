@@ -10,5 +10,12 @@
 //
 //	go test ./scheduler/sim/oracle -run TestSeeds -oracle.first SEED -oracle.seeds 1 -oracle.every
 //
-// It leaves out faults of Mesos, pools, retries, secrets, size limits and the SQL history.
+// With -v, the test prints how many seeds reach each rule of the model.
+//
+// Even seeds have teardowns. Their setups create simulated resources, and resources_test.go checks without the model's
+// rules that none is left behind unnoticed, and none is torn down while a task needs it. That catches mistakes in the
+// rules themselves.
+//
+// It leaves out faults of Mesos, pools, retries, the timeouts of single tasks, warnings, secrets, size limits and the
+// SQL history.
 package oracle

@@ -126,6 +126,7 @@ func (m *model) startScheduled(j *job, i interval) {
 	case overlap == "replace":
 		for _, other := range others {
 			m.reach("overlap: replace")
+			other.replaced = other.replaced || !other.cancelled
 			other.cancel()
 		}
 	case overlap == "forbid" && len(others) > 0, overlap == "allow" && len(others)-len(queued) >= maxRuns,
@@ -174,7 +175,7 @@ func (m *model) planBackfill(j *job, b *backfill) []interval {
 func (m *model) isUpstreamReady(r *run) bool {
 	up := r.spec.after
 	switch {
-	case up == nil:
+	case up == nil, r.onlyTeardowns:
 		return true
 	case r.ignoreAfter:
 		m.reach("after: ignored")

@@ -1,11 +1,11 @@
 package oracle
 
 import (
+	"cmp"
 	"slices"
-	"time"
 )
 
-// This file models "Reruns" and "Marks".
+// This file models "Reruns".
 
 func (m *model) latestOfChain(r *run) *run {
 	for r.rerun != nil {
@@ -15,52 +15,213 @@ func (m *model) latestOfChain(r *run) *run {
 	return r
 }
 
-// continuation is the table of reruns. mark is the newly marked task, if that is why the run continues.
+// rerunPlan is a rerun while its tasks are being planned.
+type rerunPlan struct {
+	*run
+	from                 string
+	mark                 *task           // the newly marked task, if that is why the run continues
+	needed               map[string]bool // undone setups that must be repeated
+	forced, repeated     map[*task]bool
+	undone, undoneSetups map[string]bool
+	rules                []rule
+}
+
+// continuation returns the run that would continue old, or nil if it would lose the values of a teardown.
 func (m *model) continuation(old *run, from string, mark *task) *run {
+	needed := map[string]bool{}
+	for {
+		p := newRerunPlan(old, from, mark, needed)
+		if setup := p.neededSetup(); setup != nil {
+			needed[setup.name] = true
+			continue
+		}
+		if some(p.teardowns(), p.losesValues) {
+			m.reach("rerun: rejected if it loses values")
+			return nil
+		}
+		for _, rule := range p.rules {
+			m.reach(rule)
+		}
+		return p.run
+	}
+}
+
+func newRerunPlan(old *run, from string, mark *task, needed map[string]bool) *rerunPlan {
 	r := old.job.newRun(old.interval)
 	r.rerunOf, r.mode, r.ignoreAfter, r.backfill = old, old.mode, old.ignoreAfter, old.backfill
-	forced, repeated := map[*task]bool{}, map[*task]bool{}
+	r.onlyTeardowns = some(r.teardowns(), func(t *task) bool {
+		return t.name == from || mark != nil && t.name == mark.name
+	})
+	p := &rerunPlan{
+		run: r, from: from, mark: mark, needed: needed, forced: map[*task]bool{}, repeated: map[*task]bool{},
+		undone: map[string]bool{}, undoneSetups: map[string]bool{},
+	}
+	p.findUndone()
 	for _, t := range r.tasks {
-		prev := old.task(t.name)
-		if mark != nil && mark.name == t.name {
-			prev = mark
+		plan := p.planTask
+		if t.isTeardown() {
+			plan = p.planTeardown
+		} else if r.onlyTeardowns {
+			plan = p.planBystander
 		}
-		if prev == nil {
-			m.reach("rerun: new task")
-			prev = &task{}
+		p.rules = append(p.rules, plan(t, p.previous(t)))
+	}
+	return p
+}
+
+// previous returns the task in the run that is continued. A new task has no state.
+func (p *rerunPlan) previous(t *task) *task {
+	if p.mark != nil && p.mark.name == t.name {
+		return p.mark
+	}
+	return cmp.Or(p.rerunOf.task(t.name), &task{})
+}
+
+// findUndone applies the definition of undone tasks to the run that is continued.
+func (p *rerunPlan) findUndone() {
+	for _, t := range p.rerunOf.tasks {
+		if t.undone {
+			p.undone[t.name] = true
 		}
-		keep := func() {
-			t.kept, t.state, t.values, t.marked, t.noItems = true, prev.state, prev.values, prev.marked, prev.noItems
+		if t.undoneSetup {
+			p.undoneSetups[t.name] = true
 		}
-		upstream := r.directUpstream(t)
-		switch {
-		case r.skipper(t) != nil && prev.state != succeeded:
-			m.reach("rerun: stays skipped")
-		case t.name == from || some(upstream, func(u *task) bool { return forced[u] }):
-			m.reach("rerun: from")
-			forced[t], repeated[t] = true, true
-		case prev.marked:
-			m.reachIf(prev != mark, "rerun: keeps a mark")
-			keep()
-		case some(upstream, func(u *task) bool { return repeated[u] }):
-			m.reach("rerun: upstream is repeated")
-			repeated[t] = true
-		case prev.state == succeeded:
-			m.reach("rerun: keeps a task")
-			keep()
-		case prev.state == failed && mark != nil && !t.dependsOn(mark.name):
-			m.reach("mark: retries nothing")
-			keep()
-			t.reusable = prev.succeededItems()
-		case prev.state == failed || isFailure(prev.state) && old.begun:
-			m.reach("rerun: repeats a failure")
-			repeated[t], t.reusable = true, prev.succeededItems()
-		default:
-			repeated[t] = old.task(t.name) == nil
-			t.reusable = prev.succeededItems()
+		definition := p.rerunOf
+		if !t.isTeardown() {
+			definition = p.run
+		}
+		teardown := definition.task(t.name)
+		hasRun := t.launched || p.previous(t).hasSucceeded()
+		if teardown == nil || !teardown.isTeardown() || !hasRun {
+			continue
+		}
+		for _, u := range definition.directUpstream(teardown) {
+			p.undone[u.name] = true
+			if len(definition.teardownsOf(u)) > 0 {
+				p.undoneSetups[u.name] = true
+			}
 		}
 	}
-	return r
+}
+
+func (p *rerunPlan) keep(t, prev *task) {
+	t.kept, t.state, t.values, t.marked, t.noItems = true, prev.state, prev.written(), prev.marked, prev.noItems
+	if prev.hasSucceeded() && prev != p.mark {
+		t.undone = p.undone[t.name]
+		t.undoneSetup = p.undoneSetups[t.name]
+	}
+	if prev.isFailure() && len(p.teardowns()) == 0 {
+		t.values = nil
+	}
+}
+
+// reuseItems keeps the items that have succeeded, unless they are undone.
+func (p *rerunPlan) reuseItems(t, prev *task) {
+	if !p.undoneSetups[t.name] {
+		t.reusable = prev.succeededItems()
+	}
+}
+
+// planTask is the table of reruns, with the rules 2 to 4 of teardowns.
+func (p *rerunPlan) planTask(t, prev *task) rule {
+	upstream := p.directUpstream(t)
+	isUpstreamRepeated := some(upstream, func(u *task) bool { return p.repeated[u] })
+	switch {
+	case p.skipper(t) != nil && prev.state != succeeded:
+		return "rerun: stays skipped"
+	case t.name == p.from || some(upstream, func(u *task) bool { return p.forced[u] }):
+		p.forced[t], p.repeated[t] = true, true
+		return "rerun: from"
+	case p.needed[t.name]:
+		p.repeated[t] = true
+		return "rerun: repeats an undone setup"
+	case prev.marked && prev != p.mark && p.undone[t.name] && isUpstreamRepeated:
+		p.repeated[t] = true
+		return "rerun: repeats an undone mark"
+	case prev == p.mark:
+		p.keep(t, prev)
+		return ""
+	case prev.marked:
+		p.keep(t, prev)
+		return "rerun: keeps a mark"
+	case isUpstreamRepeated:
+		p.repeated[t] = true
+		return "rerun: upstream is repeated"
+	case prev.state == succeeded:
+		p.keep(t, prev)
+		return "rerun: keeps a task"
+	case prev.state == "":
+		p.repeated[t] = true
+		return "rerun: new task"
+	}
+	p.reuseItems(t, prev)
+	switch {
+	case prev.state == failed && p.mark != nil && !p.dependsOn(t, p.mark.name):
+		p.keep(t, prev)
+		return "mark: retries nothing"
+	case prev.state == failed || prev.isFailure() && p.rerunOf.begun:
+		p.repeated[t] = true
+		return "rerun: repeats a failure"
+	}
+	return ""
+}
+
+// planTeardown is rule 1 of teardowns.
+func (p *rerunPlan) planTeardown(t, prev *task) rule {
+	if prev == p.mark {
+		p.keep(t, prev)
+		return "mark: teardown of a finished run"
+	}
+	upstream := p.directUpstream(t)
+	isUpstreamRepeated := some(upstream, func(u *task) bool { return p.repeated[u] && u.when != failed })
+	t.outstanding = prev.outstanding && !prev.marked
+	if p.rerunOf.begun {
+		t.outstanding = prev.state == failed || prev.state == cancelled
+	}
+	if t.outstanding && (p.onlyTeardowns || !isUpstreamRepeated) {
+		t.reusable = prev.succeededItems()
+	}
+	t.outstanding = t.outstanding || t.name == p.from
+	p.forced[t] = some(upstream, func(u *task) bool { return p.forced[u] })
+	p.repeated[t] = t.outstanding || isUpstreamRepeated
+	return ""
+}
+
+// planBystander plans an ordinary task of a rerun that retries only teardowns.
+func (p *rerunPlan) planBystander(t, prev *task) rule {
+	switch prev.state {
+	case "":
+		p.keep(t, &task{state: cancelled})
+	case succeeded:
+		p.keep(t, prev)
+	case failed, cancelled:
+		p.keep(t, prev)
+		p.reuseItems(t, prev)
+	case waiting: // the rerun replaces a run that waits for marks
+		p.keep(t, &task{state: cancelled})
+		p.reuseItems(t, prev)
+	}
+	return "rerun: only teardowns"
+}
+
+// neededSetup is rule 3 of teardowns. It returns a setup that is kept, but must be repeated.
+func (p *rerunPlan) neededSetup() *task {
+	if p.onlyTeardowns {
+		return nil
+	}
+	wouldRun := p.preview().Tasks
+	return first(p.tasks, func(setup *task) bool {
+		isNeeded := func(name string) bool { return p.needs(p.task(name), setup) }
+		return setup.undoneSetup && some(wouldRun, isNeeded)
+	})
+}
+
+// losesValues is rule 5 of teardowns.
+func (p *rerunPlan) losesValues(teardown *task) bool {
+	return teardown.outstanding && some(p.tasks, func(u *task) bool {
+		_, wasWritten := p.previous(u).written()["v"]
+		return teardown.takesValueOf(u.name) && !u.kept && wasWritten
+	})
 }
 
 func (t *task) succeededItems() []*item {
@@ -74,7 +235,7 @@ func (t *task) succeededItems() []*item {
 type preview struct{ Tasks, Keeps, Skips []string }
 
 func (r *run) preview() (p preview) {
-	var dry run
+	dry := run{graph: r.graph}
 	for _, original := range r.tasks {
 		t := *original
 		dry.tasks = append(dry.tasks, &t)
@@ -83,17 +244,19 @@ func (r *run) preview() (p preview) {
 		}
 		switch t.state {
 		case running:
-			p.Tasks, t.state = append(p.Tasks, t.name), succeeded
+			p.Tasks = append(p.Tasks, t.name)
+			t.state, t.launched = succeeded, true
 		case succeeded:
 			p.Keeps = append(p.Keeps, t.name)
 		case skipped:
 			p.Skips = append(p.Skips, t.name)
 		}
 	}
+	for _, names := range [][]string{p.Tasks, p.Keeps, p.Skips} {
+		slices.Sort(names)
+	}
 	return p
 }
-
-func (m *model) awaitsMarks(r *run) bool { return m.now.Before(r.notBefore) && r.isBlocked() }
 
 // planRerun returns the run that would continue old, or nil if the request is rejected.
 func (m *model) planRerun(old *run, from string) *run {
@@ -110,7 +273,7 @@ func (m *model) planRerun(old *run, from string) *run {
 		return nil
 	}
 	r := m.continuation(old, from, nil)
-	if from != "" && !slices.Contains(r.preview().Tasks, from) {
+	if r != nil && from != "" && !slices.Contains(r.preview().Tasks, from) {
 		m.reach("rerun: rejected if from would not run")
 		return nil
 	}
@@ -121,19 +284,6 @@ func (r *run) isSuperseded() bool {
 	return !r.end.IsZero() && some(r.job.runs, func(o *run) bool {
 		return o.begun && o.number > r.number && o.end.Equal(r.end) && o.mode == r.mode
 	})
-}
-
-// lacksValue reports whether marking a task with some values would make another one fail.
-func (r *run) lacksValue(name string, v values) bool {
-	_, ok := v["v"]
-	return !ok && some(r.tasks, func(d *task) bool {
-		return d.takesValueOf(name) && d.when != failed && !slices.Contains(asList(v["skip"]), d.name)
-	})
-}
-
-// isReplaceable reports whether a mark has started the run, which still waits and has failed tasks.
-func (r *run) isReplaceable() bool {
-	return r.state == waiting && some(r.tasks, func(t *task) bool { return t.state == failed })
 }
 
 // mayStart reports whether a planned rerun is accepted.
@@ -148,69 +298,4 @@ func (m *model) startRerun(r *run) {
 	}
 	r.rerunOf.rerun = r
 	r.job.add(r)
-}
-
-// mark reports whether the request is accepted.
-func (m *model) mark(r *run, name string, v values) bool {
-	r = m.latestOfChain(r)
-	t := r.task(name)
-	switch {
-	case t != nil && t.state == succeeded:
-		m.reach("mark: already succeeded")
-		return true
-	case hasEnded(r.state):
-		r = m.continuation(r, "", &task{taskSpec: taskSpec{name: name}, state: succeeded, marked: true, values: v})
-		if r.task(name) == nil || r.rerunOf.isSuperseded() || !r.mayStart() || r.hasBadSkip(r.task(name), v) ||
-			r.lacksValue(name, v) {
-			return false
-		}
-		m.reach("mark: finished run")
-		m.startRerun(r)
-		r.notBefore = m.now.Add(10 * time.Minute)
-		m.reachIf(m.awaitsMarks(r), "mark: waits for more marks")
-		return true
-	case t == nil, r.hasBadSkip(t, v), r.lacksValue(name, v), !r.begun && r.rerunOf == nil:
-		return false
-	case r.gaveEmptyValue(t):
-		m.reach("mark: its empty value was taken")
-		return false
-	}
-	m.reach("mark: unfinished run")
-	t.cancelItems()
-	t.state, t.marked, t.values = succeeded, true, v
-	if !r.cancelled {
-		m.reopen(r)
-	}
-	m.reachIf(!r.begun, "mark: waiting run")
-	return true
-}
-
-// isBlocked reports whether failures leave a new run only handlers, or nothing, to run.
-func (r *run) isBlocked() bool {
-	return some(r.tasks, func(t *task) bool { return t.state == failed }) &&
-		!some(r.preview().Tasks, func(name string) bool { return !r.task(name).isHandler() })
-}
-
-func (r *run) gaveEmptyValue(t *task) bool {
-	return t.state == skipped && some(r.tasks, func(d *task) bool {
-		return d.triggered && !d.marked && d.takesValueOf(t.name)
-	})
-}
-
-// reopen resets the tasks that did not run, so that they are re-evaluated as far as the dependency order allows.
-func (m *model) reopen(r *run) {
-	pinned := map[*task]bool{}
-	for _, t := range slices.Backward(r.tasks) {
-		if t.state != skipped && t.state != upstreamFailed {
-			continue
-		}
-		pinned[t] = r.gaveEmptyValue(t) || some(r.tasks, func(d *task) bool {
-			return d.dependsOn(t.name) && !d.kept && !d.marked && d.when != failed && (d.triggered || pinned[d])
-		})
-		m.reachIf(pinned[t], "mark: keeps the order")
-		if !pinned[t] {
-			m.reach("mark: decides again")
-			t.state = waiting
-		}
-	}
 }

@@ -40,7 +40,7 @@ func (m *model) reachIf(applies bool, r rule) {
 }
 
 type spec struct {
-	tasks           []taskSpec // upstream first
+	tasks           []taskSpec // by name; each names only earlier ones
 	timeout         time.Duration
 	schedule        *schedule
 	overlap, missed string
@@ -55,10 +55,12 @@ type job struct {
 	isCron       bool
 	spec         spec
 	paused       bool
-	due          []time.Time // past and future
-	decided      time.Time   // due times up to this one were handled
-	runs         []*run      // by creation
-	finished     []*run      // runs that had begun, in the order in which they ended
+	removed      bool
+	attention    map[failedTeardown]*run // the run in which each failed last
+	due          []time.Time             // past and future
+	decided      time.Time               // due times up to this one were handled
+	runs         []*run                  // by creation
+	finished     []*run                  // runs that had begun, in the order in which they ended
 }
 
 type run struct {
@@ -68,7 +70,8 @@ type run struct {
 	spec           spec
 	mode           string // the workflow's parameter
 	state          string
-	tasks          []*task
+	graph          graph
+	tasks          []*task          // upstream first
 	everyTask      map[string]*task // includes the tasks of every definition that the run had while waiting
 	begun          bool
 	cancelled      bool
@@ -78,6 +81,15 @@ type run struct {
 	deadline       time.Time
 	backfill       *backfill
 	rerun, rerunOf *run
+
+	skipTeardowns bool
+	replaced      bool    // overlap: replace has cancelled it
+	lastOutcome   outcome // before the rules were last applied
+	onlyTeardowns bool    // it is a rerun that retries only teardowns
+}
+
+func newJob(name string) *job {
+	return &job{name: name, isCron: name == "cron", attention: map[failedTeardown]*run{}}
 }
 
 func (j *job) newRun(i interval) *run {
@@ -89,7 +101,8 @@ func (j *job) newRun(i interval) *run {
 // define gives a waiting run a definition. Results kept from earlier runs are preserved.
 func (r *run) define(d spec) {
 	r.spec, r.tasks = d, nil
-	for _, s := range d.tasks {
+	r.graph = newGraph(d.tasks)
+	for _, s := range r.graph.sort(d.tasks) {
 		t := cmp.Or(r.everyTask[s.name], &task{state: waiting})
 		t.taskSpec, r.everyTask[s.name], r.tasks = s, t, append(r.tasks, t)
 	}
@@ -161,7 +174,7 @@ func (r *run) hasCapacity() bool {
 // quiesce applies all rules at the current time until nothing changes.
 func (m *model) quiesce() {
 	for _, j := range m.jobs {
-		if !j.paused && !m.postponesIntervals(j) {
+		if !j.paused && !j.removed && !m.postponesIntervals(j) {
 			m.catchUp(j)
 		}
 		for _, r := range j.runs {

@@ -3,7 +3,6 @@ package oracle
 import (
 	"encoding/json"
 	"slices"
-	"time"
 )
 
 // This file models "Task states", "Trigger rules" and "Values".
@@ -35,6 +34,7 @@ type taskSpec struct {
 	name     string
 	when     string
 	needs    []string
+	undoes   []string
 	takes    string // the task that gives the parameter `in`
 	eachFrom string // the task that gives the items
 	each     []string
@@ -45,10 +45,6 @@ func (s taskSpec) isMapped() bool  { return s.eachFrom != "" || s.each != nil }
 func (s taskSpec) isHandler() bool { return s.when == failed || s.when == ended }
 
 func (s taskSpec) takesValueOf(name string) bool { return s.takes == name || s.eachFrom == name }
-
-func (s taskSpec) dependsOn(name string) bool {
-	return s.takesValueOf(name) || slices.Contains(s.needs, name)
-}
 
 type task struct {
 	taskSpec
@@ -62,6 +58,16 @@ type task struct {
 	items     []*item
 	reusable  []*item // items that succeeded in earlier runs
 	values    values
+	lastState string // when the rules were last applied
+	expanded  bool   // it was decided to run
+	launched  bool   // an item, in this run
+
+	openAtTimeout      []*item // if it was running then
+	cancelledByTimeout bool
+
+	undone      bool // in an earlier run
+	undoneSetup bool // it was a setup then
+	outstanding bool
 }
 
 type item struct {
@@ -70,7 +76,17 @@ type item struct {
 	stopping bool // it runs until its kill takes effect
 	badSkip  bool
 	values   values
+
+	valuesIfKilled  values
+	reportedLate    bool    // it had ended before it was stopped
+	earliestOutcome outcome // before the decisions of the moment at which it started
 }
+
+func (t *task) hasSucceeded() bool { return t.state == succeeded }
+func (t *task) isFailure() bool    { return isFailure(t.state) }
+
+// isOpen reports whether a task has not ended, or still has a process.
+func (t *task) isOpen() bool { return !hasEnded(t.state) || t.count(running) > 0 }
 
 func (t *task) count(state string) int {
 	return len(filter(t.items, func(i *item) bool { return i.state == state }))
@@ -85,32 +101,25 @@ func (t *task) cancelItems() {
 	}
 }
 
-func (r *run) task(name string) *task {
-	return first(r.tasks, func(t *task) bool { return t.name == name })
-}
-
-func (r *run) directUpstream(t *task) []*task {
-	return filter(r.tasks, func(u *task) bool { return t.dependsOn(u.name) })
-}
-
-func (r *run) isDownstream(t, upstream *task) bool {
-	return t != nil && some(r.directUpstream(t), func(u *task) bool {
-		return u == upstream || r.isDownstream(u, upstream)
-	})
-}
-
 // skipper returns a succeeded upstream task that names t in its skip.
 func (r *run) skipper(t *task) *task {
 	return first(r.tasks, func(u *task) bool {
-		return u.state == succeeded && slices.Contains(asList(u.values["skip"]), t.name) && r.isDownstream(t, u)
+		isNamed := u.hasSucceeded() && slices.Contains(asList(u.values["skip"]), t.name)
+		return isNamed && !u.isTeardown() && !t.isTeardown() && r.isDownstream(t, u)
 	})
 }
 
 // trigger is the table of trigger rules.
 func (r *run) trigger(t *task) (string, rule) {
+	if t.isTeardown() {
+		return r.triggerTeardown(t)
+	}
 	upstream := r.directUpstream(t)
-	open := filter(upstream, func(u *task) bool { return !hasEnded(u.state) || u.count(running) > 0 })
-	failure := some(upstream, func(u *task) bool { return isFailure(u.state) })
+	open := filter(upstream, r.seenThrough((*task).isOpen))
+	failure := some(upstream, func(u *task) bool {
+		overrun := t.when == failed && r.seenThrough((*task).hasOverrun)(u)
+		return !slices.Contains(open, u) && (overrun || r.seenThrough((*task).isFailure)(u))
+	})
 	early := t.when == failed && failure && !some(open, func(u *task) bool { return t.takesValueOf(u.name) })
 	if len(open) > 0 && !early {
 		return waiting, ""
@@ -118,7 +127,7 @@ func (r *run) trigger(t *task) (string, rule) {
 	switch skipper := r.skipper(t); {
 	case len(upstream) == 0:
 		return running, "trigger: no upstream"
-	case skipper != nil && t.dependsOn(skipper.name):
+	case skipper != nil && r.dependsOn(t, skipper.name):
 		return skipped, "trigger: direct skip"
 	case skipper != nil:
 		return skipped, "trigger: indirect skip"
@@ -132,16 +141,20 @@ func (r *run) trigger(t *task) (string, rule) {
 		return skipped, "trigger: nothing failed"
 	case failure:
 		return upstreamFailed, "trigger: upstream failed"
-	case some(upstream, func(u *task) bool { return u.state == succeeded }):
+	case some(upstream, r.isSeenAsSucceeded):
 		return running, "trigger: succeeded"
 	}
 	return skipped, "trigger: all skipped"
 }
 
 // valueOf is the table of values.
-func (m *model) valueOf(u *task) (string, bool) {
+func (m *model) valueOf(t, u *task) (string, bool) {
 	if u == nil {
 		return "", true
+	}
+	if t.isTeardown() {
+		m.reachIf(u.isFailure() && u.writtenValue() != "", "teardown: gets the value of a failure")
+		return u.writtenValue(), true
 	}
 	v, written := u.values["v"]
 	switch {
@@ -172,13 +185,16 @@ func asList(value string) []string {
 
 // expand gives a task its input and its items.
 func (m *model) expand(r *run, t *task) {
-	t.triggered = true
-	list, ok := m.valueOf(r.task(t.eachFrom))
+	t.triggered, t.expanded = true, true
+	list, ok := m.valueOf(t, r.task(t.eachFrom))
 	if !ok {
 		t.state = failed
 		return
 	}
 	texts := slices.Concat(t.each, asList(list))
+	if t.isTeardown() {
+		texts = filter(texts, func(text string) bool { return text != "" })
+	}
 	if !t.isMapped() {
 		texts = []string{""}
 	}
@@ -194,20 +210,31 @@ func (m *model) expand(r *run, t *task) {
 	t.reusable = nil
 }
 
+func (m *model) decide(r *run, t *task) {
+	state, rule := r.trigger(t)
+	m.reach(rule)
+	switch {
+	case state != running:
+		t.state = state
+	case t.isTeardown() && r.skipTeardowns:
+		m.reach("teardown: cancelled before it starts")
+		t.stop()
+	case r.timedOut && !t.isHandler() && !t.isTeardown():
+		m.reach("timeout: cancels a task that would run")
+		t.cancelledByTimeout = true
+		t.stop()
+	case r.unplanned(t) != "":
+		m.reach(r.unplanned(t))
+		t.state, t.triggered = failed, true
+	default:
+		m.reachIf(r.timedOut && t.isHandler(), "timeout: starts a handler")
+		m.expand(r, t)
+	}
+}
+
 func (m *model) advanceTask(r *run, t *task) {
 	if t.state == waiting && !t.triggered {
-		state, rule := r.trigger(t)
-		m.reach(rule)
-		switch {
-		case state != running:
-			t.state = state
-		case r.timedOut && !t.isHandler():
-			m.reach("timeout: cancels a task that would run")
-			t.state, t.triggered = cancelled, true
-		default:
-			m.reachIf(r.timedOut, "timeout: starts a handler")
-			m.expand(r, t)
-		}
+		m.decide(r, t)
 	}
 	if hasEnded(t.state) || !t.triggered {
 		return
@@ -215,7 +242,7 @@ func (m *model) advanceTask(r *run, t *task) {
 	for _, i := range t.items {
 		switch {
 		case i.state != waiting:
-		case r.job.paused:
+		case r.job.paused && !(t.isTeardown() && (r.cancelled || r.timedOut)):
 			m.reach("pause: holds an item")
 		case t.limit > 0 && t.count(running) >= t.limit:
 			m.reach("limit: holds an item")
@@ -227,12 +254,15 @@ func (m *model) advanceTask(r *run, t *task) {
 }
 
 func (m *model) startItem(r *run, t *task, i *item) {
-	input, ok := m.valueOf(r.task(t.takes))
+	input, ok := m.valueOf(t, r.task(t.takes))
 	if !ok {
 		t.abort()
 		return
 	}
 	i.state, t.state, t.input = running, running, input
+	i.earliestOutcome = r.lastOutcome
+	m.reachIf(r.job.paused, "teardown: starts in a pause")
+	t.launched = true
 }
 
 // abort fails a task although none of its items has.
@@ -249,96 +279,67 @@ func (t *task) conclude() {
 		t.state = failed
 	case t.count(cancelled) > 0:
 		t.state = cancelled
-	case !t.isMapped():
-		t.state, t.values = succeeded, t.items[0].values
 	default:
-		t.state, t.values, t.noItems = succeeded, values{}, len(t.items) == 0
-		for _, writer := range t.items {
-			for name := range writer.values {
-				var list []string
-				for _, i := range t.items {
-					list = append(list, i.values[name])
-				}
-				t.values[name] = toJSON(list)
-			}
-		}
+		t.state, t.values, t.noItems = succeeded, t.itemValues(), len(t.items) == 0
 	}
 }
 
+// itemValues returns the values that the items have written: as lists, if the task is mapped.
+func (t *task) itemValues() values {
+	all := values{}
+	for _, writer := range t.items {
+		if !t.isMapped() {
+			return writer.values
+		}
+		for name := range writer.values {
+			var list []string
+			for _, i := range t.items {
+				list = append(list, i.values[name])
+			}
+			all[name] = toJSON(list)
+		}
+	}
+	return all
+}
+
 func (r *run) hasBadSkip(t *task, v values) bool {
-	return some(asList(v["skip"]), func(name string) bool { return !r.isDownstream(r.task(name), t) })
+	isBad := func(name string) bool { return !r.isDownstream(r.task(name), t) }
+	return !t.isTeardown() && some(asList(v["skip"]), isBad)
 }
 
 func (m *model) endItem(r *run, t *task, i *item, state string, v values) {
 	m.reachIf(i.stopping && state == succeeded, "cancel: the item succeeds first")
 	i.state, i.values = state, v
-	if i.stopping && state == failed {
+	if i.stopping && state == failed && !i.reportedLate {
 		i.state = cancelled
 	}
-	if r.hasBadSkip(t, v) {
+	m.reachIf(i.stopping && i.state == failed, "cancel: the item had failed")
+	if state == succeeded && r.hasBadSkip(t, v) {
 		m.reach("skip: not downstream")
 		i.badSkip = true
 		t.abort()
 	}
 }
 
-// stop cancels a task that has not ended.
-func (t *task) stop() {
-	switch {
-	case hasEnded(t.state):
-	case t.triggered:
-		t.cancelItems()
-		t.conclude()
-	default:
-		t.state, t.triggered = cancelled, true
-	}
-}
-
-func (r *run) cancel() {
-	for _, t := range r.tasks {
-		t.stop()
-	}
-	r.cancelled = true
-	if !r.begun {
-		r.state = cancelled
-	}
-}
-
-func (m *model) timeOut(r *run) {
-	if r.timedOut {
-		m.reach("timeout: cancels the handlers")
-		r.cancel()
-	}
-	for _, t := range r.tasks {
-		if t.state == running || t.triggered && !t.isHandler() {
-			t.stop()
-		}
-	}
-	r.timedOut, r.deadline = true, m.now.Add(max(r.spec.timeout, 10*time.Minute))
-}
-
 func (m *model) advanceRun(r *run) {
-	if r.spec.timeout > 0 && !r.cancelled && !m.now.Before(r.deadline) {
-		m.timeOut(r)
-	}
+	m.applyTimeout(r)
+	r.lastOutcome = r.outcome()
 	for _, t := range r.tasks {
 		for _, i := range t.items {
 			if i.state == running && i.stopping && !m.slowKills {
-				i.state = cancelled
+				i.state, i.values = cancelled, i.valuesIfKilled
 			}
 		}
 		m.advanceTask(r, t)
+		if t.isTeardown() && t.state != t.lastState && hasEnded(t.state) {
+			m.endTeardown(r, t)
+		}
+		t.lastState = t.state
 	}
-	switch {
-	case some(r.tasks, func(t *task) bool { return !hasEnded(t.state) || t.count(running) > 0 }):
-	case r.cancelled && !r.timedOut:
-		r.state = cancelled
-	case r.timedOut || some(r.tasks, func(t *task) bool { return isFailure(t.state) }):
-		r.state = failed
-	default:
-		r.state = succeeded
-	}
-	if hasEnded(r.state) {
+	if !some(r.tasks, (*task).isOpen) {
+		state, rule := r.result()
+		m.reach(rule)
+		r.state = state
 		r.job.finished = append(r.job.finished, r)
 	}
 }

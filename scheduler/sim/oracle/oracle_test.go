@@ -3,11 +3,13 @@ package oracle
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +41,8 @@ func play(c *cluster, seed uint64, reached map[rule]bool, script func(*scenario)
 		rand: rand.New(rand.NewPCG(seed, 1)), failovers: rand.New(rand.NewPCG(seed, 2)),
 		sampling: rand.New(rand.NewPCG(seed, 3)),
 		ids:      map[*run]string{}, launches: map[*item]*launch{}, compared: map[*run]string{},
+		resources: map[resourceKey]*resource{}, usedSkipTeardowns: map[*run]bool{},
+		hasTeardowns: seed%2 == 0, hasRareEvents: seed%4 != 1,
 	}
 	s.postponesIntervals = s.areIntervalsPostponed
 	defer func() {
@@ -56,22 +60,36 @@ func play(c *cluster, seed uint64, reached map[rule]bool, script func(*scenario)
 
 func TestSeeds(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
-	c, reached, failures := newCluster(), map[rule]bool{}, 0
+	c, failures := newCluster(), 0
+	seedsByRule := map[rule][]uint64{}
+	playSeed := func(seed uint64) {
+		reached := map[rule]bool{}
+		if err := play(c, seed, reached, (*scenario).playRandomly); err != nil {
+			t.Error(err)
+			failures++
+		}
+		for r := range reached {
+			seedsByRule[r] = append(seedsByRule[r], seed)
+		}
+	}
 	count := *seeds
 	if testtier.Current() < testtier.Integration {
 		count = min(count, quickSeeds)
 	}
 	for n := uint64(0); n < count && failures < *maxFailures; n++ {
-		if err := play(c, *firstSeed+n, reached, (*scenario).playRandomly); err != nil {
-			t.Error(err)
-			failures++
+		playSeed(*firstSeed + n)
+	}
+	for _, r := range slices.Sorted(maps.Keys(seedsByRule)) {
+		if reaching := seedsByRule[r]; testing.Verbose() {
+			t.Logf("%6d seeds reach %q, such as %d", len(reaching), r, reaching[0])
 		}
 	}
 	if *firstSeed == 1 && count >= defaultSeeds && failures == 0 {
 		for _, seed := range rareSeeds {
-			require.NoError(t, play(c, seed, reached, (*scenario).playRandomly))
+			playSeed(seed)
 		}
-		require.Empty(t, filter(modelRules(t), func(r rule) bool { return !reached[r] }), "rules that no seed reaches")
+		isMissed := func(r rule) bool { return seedsByRule[r] == nil }
+		require.Empty(t, filter(modelRules(t), isMissed), "rules that no seed reaches")
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func playRun(t *testing.T, tasks []taskSpec, script func(*scenario, *run)) {
 	t.Helper()
 	require.NoError(t, play(newCluster(), 0, map[rule]bool{}, func(s *scenario) {
-		j := &job{name: "flow"}
+		j := newJob("flow")
 		s.jobs = []*job{j}
 		s.put(j, spec{tasks: tasks})
 		s.start(j)
@@ -26,14 +26,18 @@ func playRun(t *testing.T, tasks []taskSpec, script func(*scenario, *run)) {
 // finish ends the first running item of a task.
 func (s *scenario) finish(r *run, name, state string, v values) {
 	i := first(r.job.runningItems(), func(i runningItem) bool { return i.task == r.task(name) })
-	s.logf("%s has %s with %v", i, state, v)
-	s.endItem(r, i.task, i.item, state, v)
-	if state == succeeded {
-		s.cluster.succeed(s.launches[i.item].Task, v)
-	} else {
-		s.cluster.fail(s.launches[i.item].Task)
-	}
+	s.exit(i, state, v)
 	s.sync()
+}
+
+// rerunFrom starts a rerun that names a task.
+func (s *scenario) rerunFrom(old *run, name string) *run {
+	s.logf("rerun %s from=%s", old, name)
+	r := s.planRerun(old, name)
+	s.post(true, old.job.name+"/rerun", object{"runs": []string{s.ids[old]}, "from": []string{name}}, nil)
+	s.startRerun(r)
+	s.sync()
+	return r
 }
 
 func TestMark_KeepsTheEmptyValueThatATaskHasTaken(t *testing.T) {
@@ -80,7 +84,7 @@ func TestRerun_OfUnstartedRunPreservesKeptResults(t *testing.T) {
 
 func TestAfter_WaitsForEveryDueTimeThatANewCronHasMissed(t *testing.T) {
 	require.NoError(t, play(newCluster(), 0, map[rule]bool{}, func(s *scenario) {
-		cron, flow := &job{name: "cron", isCron: true}, &job{name: "flow"}
+		cron, flow := newJob("cron"), newJob("flow")
 		s.jobs = []*job{cron, flow}
 		d := spec{
 			tasks:    []taskSpec{{name: "a"}},
@@ -108,4 +112,48 @@ func TestAfter_TheLastRunToEndDecides(t *testing.T) {
 
 func TestMark_DoesNotWaitForARemovedTask(t *testing.T) {
 	require.NoError(t, play(newCluster(), 60305, map[rule]bool{}, (*scenario).playRandomly))
+}
+
+func TestTeardown_PassesOnTheFailureBehindAnotherTeardown(t *testing.T) {
+	tasks := []taskSpec{
+		{name: "a"},
+		{name: "b", undoes: []string{"a"}},
+		{name: "c"},
+		{name: "d", undoes: []string{"c"}, needs: []string{"b"}},
+		{name: "e", needs: []string{"d"}},
+	}
+	playRun(t, tasks, func(s *scenario, r *run) {
+		s.finish(r, "a", failed, nil)
+		for _, name := range []string{"b", "c", "d"} {
+			s.finish(r, name, succeeded, nil)
+		}
+		require.Equal(t, upstreamFailed, r.task("e").state)
+	})
+}
+
+func TestTeardown_GetsAValueOfAFailedSetupAfterADeployAddsTheParameter(t *testing.T) {
+	setup := taskSpec{name: "a"}
+	playRun(t, []taskSpec{setup, {name: "b", undoes: []string{"a"}}}, func(s *scenario, r *run) {
+		s.finish(r, "a", failed, values{"v": "v1"})
+		s.finish(r, "b", failed, nil)
+		s.finish(s.rerunFrom(r, "b"), "b", failed, nil)
+		s.put(r.job, spec{tasks: []taskSpec{setup, {name: "b", undoes: []string{"a"}, takes: "a"}}})
+		retry := s.rerunFrom(r, "b")
+		require.Equal(t, "v1", s.launches[retry.task("b").items[0]].Parameters["in"])
+	})
+}
+
+func TestRerun_IgnoresTheSkipOfAFailedTask(t *testing.T) {
+	tasks := []taskSpec{
+		{name: "a"},
+		{name: "b", undoes: []string{"a"}},
+		{name: "c", needs: []string{"a"}},
+	}
+	playRun(t, tasks, func(s *scenario, r *run) {
+		s.finish(r, "a", failed, values{"skip": "c"})
+		s.finish(r, "b", failed, nil)
+		var resp page[apiRerun]
+		s.post(true, "flow/rerun", object{"runs": []string{s.ids[r]}, "from": []string{"b"}, "plan": true}, &resp)
+		require.Equal(t, preview{Tasks: []string{"b"}}, resp.Items[0].preview)
+	})
 }

@@ -4,25 +4,32 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 )
 
 // scenario applies the random actions of one seed to the model and to the cluster.
 type scenario struct {
 	model
-	cluster   *cluster
-	rand      *rand.Rand
-	failovers *rand.Rand // separate, so that the actions of a seed do not depend on how many steps core takes
-	sampling  *rand.Rand
-	history   []string
-	ids       map[*run]string
-	launches  map[*item]*launch
-	compared  map[*run]string // each run as it was last compared
-	postponed bool            // the cluster has yet to decide something that is due
+	cluster           *cluster
+	rand              *rand.Rand
+	failovers         *rand.Rand // separate, so that the actions of a seed do not depend on how many steps core takes
+	sampling          *rand.Rand
+	history           []string
+	ids               map[*run]string
+	launches          map[*item]*launch
+	compared          map[*run]string // each run as it was last compared
+	postponed         bool            // the cluster has yet to decide something that is due
+	resources         map[resourceKey]*resource
+	usedSkipTeardowns map[*run]bool
+
+	hasTeardowns  bool
+	hasRareEvents bool // late updates, and the removal of a workflow
 }
 
-const actionsPerSeed = 18
+const (
+	actionsPerSeed       = 18
+	actionsWithTeardowns = 32
+)
 
 // mismatch is the panic that ends a scenario.
 type mismatch string
@@ -50,8 +57,11 @@ func (s *scenario) begin() {
 }
 
 func (s *scenario) playRandomly() {
-	actions := s.setUp()
-	for done := 0; done < actionsPerSeed && s.now.Sub(s.origin) < horizon-4*day; {
+	actions, limit := s.setUp(), actionsPerSeed
+	if s.hasTeardowns {
+		limit = actionsWithTeardowns
+	}
+	for done := 0; done < limit && s.now.Sub(s.origin) < horizon-4*day; {
 		before := len(s.history)
 		pick(s, actions...)(pick(s, s.jobs...))
 		if len(s.history) > before { // else it did not apply
@@ -61,6 +71,9 @@ func (s *scenario) playRandomly() {
 		}
 	}
 	s.compareAll()
+	if s.hasRareEvents && s.chance(30) {
+		s.removeJob(last(s.jobs))
+	}
 }
 
 // setUp deploys the jobs, and returns the actions, each as often as its weight. A seed has either a large graph or
@@ -72,7 +85,7 @@ func (s *scenario) setUp() (actions []func(*job)) {
 		}
 	}
 	create := func(name string, d spec) *job {
-		j := &job{name: name, isCron: name == "cron"}
+		j := newJob(name)
 		s.jobs = append(s.jobs, j)
 		s.put(j, d)
 		return j
@@ -107,6 +120,12 @@ func (s *scenario) setUp() (actions []func(*job)) {
 	add(40, 4, s.togglePause)
 	add(40, 1, s.outage)
 	add(40, 1, s.failOver)
+	if s.hasTeardowns {
+		add(60, 4, s.rerun)
+		add(50, 3, s.cancelRun)
+		add(30, 3, s.redeploy)
+		add(50, 3, s.wait)
+	}
 	if s.jobs[0].spec.schedule != nil {
 		add(100, 6, s.wait)
 		add(60, 3, s.backfill)
@@ -184,8 +203,10 @@ func (s *scenario) failOver(*job) {
 
 func (s *scenario) put(j *job, d spec) {
 	s.logf("deploy %s%s", j.name, d)
-	s.deploy(j, d)
-	must(s.cluster.request("PUT", j.name, j.file(), nil))
+	if d.isValid() {
+		s.deploy(j, d)
+	}
+	s.send(d.isValid(), "PUT", j.name, j.file(d), nil)
 }
 
 func (s *scenario) redeploy(j *job) {
@@ -218,9 +239,13 @@ func (s *scenario) togglePause(j *job) {
 	must(s.cluster.request("POST", j.name+"/"+verb, nil, nil))
 }
 
-// post sends a request that the model has accepted or rejected.
 func (s *scenario) post(accepted bool, path string, body, out any) {
-	switch err := s.cluster.request("POST", path, body, out); {
+	s.send(accepted, "POST", path, body, out)
+}
+
+// send sends a request that the model has accepted or rejected.
+func (s *scenario) send(accepted bool, method, path string, body, out any) {
+	switch err := s.cluster.request(method, path, body, out); {
 	case accepted && err != nil:
 		failf("the model accepts the request, but the API responds with %v", err)
 	case !accepted && err == nil:
@@ -242,67 +267,6 @@ func (s *scenario) start(j *job) {
 	s.post(s.startManual(j, mode), j.name+"/runs", object{"runs": []object{body}}, nil)
 }
 
-// runningItem is an item that has a task in Mesos.
-type runningItem struct {
-	run    *run
-	task   *task
-	item   *item
-	number int // from 1; 0 if the task is not mapped
-}
-
-func (i runningItem) String() string { return fmt.Sprintf("%s %s[%d]", i.run, i.task.name, i.number) }
-
-func (j *job) runningItems() (all []runningItem) {
-	for _, r := range j.runs {
-		for _, t := range r.tasks {
-			for n, i := range t.items {
-				if t.isMapped() {
-					n++
-				}
-				if i.state == running {
-					all = append(all, runningItem{r, t, i, n})
-				}
-			}
-		}
-	}
-	return all
-}
-
-func (s *scenario) succeedItem(j *job) {
-	if i := pick(s, j.runningItems()...); i.item != nil {
-		v := s.randomValues(i.run, i.task)
-		s.logf("%s succeeds with %v", i, v)
-		s.endItem(i.run, i.task, i.item, succeeded, v)
-		s.cluster.succeed(s.launches[i.item].Task, v)
-	}
-}
-
-func (s *scenario) failItem(j *job) {
-	if i := pick(s, j.runningItems()...); i.item != nil {
-		s.logf("%s fails", i)
-		s.endItem(i.run, i.task, i.item, failed, nil)
-		s.cluster.fail(s.launches[i.item].Task)
-	}
-}
-
-func (l *launch) path() string { return strings.TrimPrefix(l.Job, jobPrefix) + "/runs/" + l.Run }
-
-func (s *scenario) cancelItem(j *job) {
-	if i := pick(s, j.runningItems()...); i.item != nil && !j.isCron {
-		s.logf("cancel %s", i)
-		i.item.stopping = true
-		must(s.cluster.request("DELETE", s.launches[i.item].path(), nil, nil))
-	}
-}
-
-func (s *scenario) cancelRun(j *job) {
-	if r := pick(s, j.unfinished()...); r != nil {
-		s.logf("cancel %s", r)
-		r.cancel()
-		must(s.cluster.request("DELETE", j.name+"/runs/"+s.ids[r], nil, nil))
-	}
-}
-
 // randomRun returns a run that spans no more than one interval, most often the newest one, or nil.
 func (s *scenario) randomRun(j *job) *run {
 	runs := filter(j.runs, func(r *run) bool { return r.state != missed || len(j.endingWithin(r.start, r.end)) == 1 })
@@ -320,6 +284,9 @@ func (s *scenario) rerun(j *job) {
 	}
 	from, plan, ignoreAfter := pick(s, "", "", pick(s, j.spec.tasks...).name), s.chance(20),
 		j.spec.after != nil && s.chance(30)
+	if s.hasTeardowns && s.chance(20) {
+		from = pick(s, filter(j.spec.tasks, taskSpec.isTeardown)...).name
+	}
 	s.logf("rerun %s%s", old, fields("from", from, "plan", plan, "ignore-after", ignoreAfter))
 	body := object{"runs": []string{s.ids[old]}, "plan": plan}
 	if from != "" {

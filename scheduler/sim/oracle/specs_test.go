@@ -47,16 +47,19 @@ func (s *scenario) randomItems(n int) []string {
 }
 
 func (s *scenario) randomTask(name string, earlier []taskSpec) taskSpec {
+	if s.hasTeardowns && len(earlier) > 0 && s.chance(30) {
+		return s.randomTeardown(name, earlier)
+	}
 	t := taskSpec{name: name}
 	if len(earlier) > 0 && s.chance(85) {
 		t.when = pick(s, "", "", "", succeeded, ended, failed)
 		t.needs = slices.Compact(
 			[]string{pick(s, last(earlier), pick(s, earlier...)).name, pick(s, earlier...).name}[:pick(s, 1, 2)])
 		if s.chance(30) {
-			t.takes = pick(s, earlier...).name
+			t.takes = s.randomSource(earlier)
 		}
 		if s.chance(25) {
-			t.eachFrom = pick(s, earlier...).name
+			t.eachFrom = s.randomSource(earlier)
 		}
 	}
 	if t.eachFrom == "" && s.chance(25) {
@@ -68,14 +71,59 @@ func (s *scenario) randomTask(name string, earlier []taskSpec) taskSpec {
 	return t
 }
 
+// randomSource returns a task that is not a teardown, except for some invalid definitions.
+func (s *scenario) randomSource(earlier []taskSpec) string {
+	if s.hasTeardowns && s.chance(98) {
+		earlier = filter(earlier, func(t taskSpec) bool { return !t.isTeardown() })
+	}
+	return pick(s, earlier...).name
+}
+
+// randomTeardown returns a teardown. Later tasks are its users, or downstream of it.
+func (s *scenario) randomTeardown(name string, earlier []taskSpec) taskSpec {
+	t := taskSpec{name: name}
+	setups := []string{pick(s, earlier[0].name, s.randomSource(earlier), s.randomSource(earlier))}
+	setups = append(setups, s.randomSource(earlier))
+	t.undoes = slices.Compact(setups[:pick(s, 1, 1, 1, 2)])
+	if s.chance(15) {
+		t.needs = []string{pick(s, earlier...).name}
+	}
+	source := pick(s, t.undoes[0], t.undoes[0], s.randomSource(earlier))
+	switch pick(s, "none", "none", "none", "parameter", "parameter", "items", "list") {
+	case "parameter":
+		t.takes = source
+	case "items":
+		t.eachFrom = source
+	case "list":
+		t.each = s.randomItems(2)
+	}
+	if t.isMapped() {
+		t.limit = pick(s, 0, 1)
+	}
+	return t
+}
+
 func (s *scenario) withNewTask(tasks []taskSpec) []taskSpec {
 	return append(tasks, s.randomTask(string(rune('a'+len(tasks))), tasks))
 }
 
-func (s *scenario) randomSpec(tasks int, scheduled bool) (d spec) {
-	for range tasks {
-		d.tasks = s.withNewTask(d.tasks)
+func (s *scenario) randomTasks(n int) []taskSpec {
+	if s.hasTeardowns {
+		n += pick(s, 1, 2)
 	}
+	for {
+		var d spec
+		for range n {
+			d.tasks = s.withNewTask(d.tasks)
+		}
+		if d.isValid() && some(d.tasks, taskSpec.isTeardown) == s.hasTeardowns {
+			return d.tasks
+		}
+	}
+}
+
+func (s *scenario) randomSpec(tasks int, scheduled bool) (d spec) {
+	d.tasks = s.randomTasks(tasks)
 	d.timeout = pick(s, 0, 0, 0, 433*time.Second, 18433*time.Second)
 	if scheduled {
 		d.schedule = s.randomSchedule()
@@ -135,6 +183,9 @@ func (t taskSpec) file() object {
 	if t.needs != nil {
 		file["needs"] = t.needs
 	}
+	if t.undoes != nil {
+		file["undoes"] = t.undoes
+	}
 	if t.when != "" {
 		file["when"] = t.when
 	}
@@ -152,8 +203,7 @@ func (t taskSpec) file() object {
 	return withCommand(file)
 }
 
-func (j *job) file() object {
-	d := j.spec
+func (j *job) file(d spec) object {
 	file := object{"job": jobPrefix + j.name, "kind": "cron"}
 	if d.schedule != nil {
 		schedule := object{
@@ -190,8 +240,8 @@ func (d spec) String() string {
 		text += fmt.Sprintf(" %q %s", d.schedule.cron(), d.schedule.zone)
 	}
 	for _, t := range d.tasks {
-		text += "\n\t" + t.name + ":" + fields("needs", t.needs, "when", t.when, "takes", t.takes, "each", t.each,
-			"each", t.eachFrom, "limit", t.limit)
+		text += "\n\t" + t.name + ":" + fields("undoes", t.undoes, "needs", t.needs, "when", t.when, "takes", t.takes,
+			"each", t.each, "each", t.eachFrom, "limit", t.limit)
 	}
 	return text
 }

@@ -1,0 +1,145 @@
+package oracle
+
+import (
+	"slices"
+	"time"
+)
+
+// This file models cancelling, timeouts, the result of a run, and "Variables".
+
+// stop cancels a task that has not ended.
+func (t *task) stop() {
+	switch {
+	case hasEnded(t.state):
+	case t.triggered:
+		t.cancelItems()
+		t.conclude()
+	default:
+		t.state, t.triggered = cancelled, true
+	}
+}
+
+func (r *run) cancel() {
+	for _, t := range r.tasks {
+		if !t.isTeardown() || !r.begun || r.skipTeardowns && t.triggered {
+			t.stop()
+		}
+	}
+	r.cancelled = true
+	if !r.begun {
+		r.state = cancelled
+	}
+}
+
+// exists reports whether a job is not removed, or its removal still waits.
+func (j *job) exists() bool { return !j.removed || len(j.unfinished()) > 0 || len(j.attention) > 0 }
+
+func (m *model) remove(j *job) {
+	j.removed = true
+	clear(j.attention)
+	for _, r := range j.unfinished() {
+		m.reachIf(r.begun && len(r.teardowns()) > 0, "teardown: delays a removal")
+		r.cancel()
+	}
+}
+
+func (m *model) handlersDeadline(r *run) time.Time {
+	return m.now.Add(max(r.spec.timeout, 10*time.Minute))
+}
+
+func (m *model) applyTimeout(r *run) {
+	if r.spec.timeout == 0 || r.cancelled || m.now.Before(r.deadline) {
+		return
+	}
+	unfinished := filter(r.tasks, func(t *task) bool { return !hasEnded(t.state) })
+	isHandlerRunning := some(unfinished, func(t *task) bool { return t.isHandler() && t.state == running })
+	switch {
+	case len(filter(unfinished, (*task).isTeardown)) == len(unfinished):
+		m.reachIf(len(unfinished) > 0, "timeout: only teardowns are left")
+	case !r.timedOut:
+		m.timeOut(r)
+	case some(unfinished, (*task).isTeardown) && !isHandlerRunning:
+		m.reach("timeout: the handlers wait for a teardown")
+		r.deadline = m.handlersDeadline(r)
+	default:
+		m.reach("timeout: cancels the handlers")
+		r.cancel()
+	}
+}
+
+func (m *model) timeOut(r *run) {
+	r.timedOut = true
+	r.deadline = m.handlersDeadline(r)
+	for _, t := range r.tasks {
+		if t.isTeardown() || !t.triggered || hasEnded(t.state) {
+			continue
+		}
+		t.openAtTimeout = filter(t.items, func(i *item) bool { return i.state != succeeded && i.state != failed })
+		m.reachIf(t.isHandler() && t.state == running, "timeout: spares a running handler")
+		if !t.isHandler() {
+			t.stop()
+		}
+	}
+}
+
+func (t *task) ranPastTimeout() bool {
+	return some(t.openAtTimeout, func(i *item) bool { return !i.reportedLate })
+}
+
+func (t *task) hasOverrun() bool { return t.cancelledByTimeout || t.ranPastTimeout() }
+
+func (r *run) has(state string) bool {
+	return some(r.tasks, func(t *task) bool { return t.state == state })
+}
+
+// result returns the state of a run whose tasks have all ended.
+func (r *run) result() (string, rule) {
+	cancelCounts := r.cancelled && (len(r.teardowns()) == 0 || r.has(cancelled))
+	switch {
+	case cancelCounts && r.timedOut || some(r.tasks, (*task).hasOverrun):
+		return failed, "result: timed out"
+	case r.replaced && r.has(failed):
+		return failed, "result: replaced after a failure"
+	case cancelCounts:
+		return cancelled, "result: cancelled"
+	case r.onlyTeardowns && r.has(cancelled) && !r.has(failed):
+		return cancelled, "result: stays cancelled"
+	case some(r.tasks, (*task).isFailure):
+		return failed, "result: failed"
+	case r.cancelled:
+		return succeeded, "result: succeeded despite a cancel"
+	case r.timedOut:
+		return succeeded, "result: succeeded despite a timeout"
+	}
+	return succeeded, "result: succeeded"
+}
+
+// outcome is a pair of PERIGEE_WORKFLOW_OUTCOME and PERIGEE_FAILED_TASKS.
+type outcome struct {
+	name        string
+	failedTasks []string
+}
+
+func (r *run) outcome() outcome {
+	var names []string
+	for _, t := range r.tasks {
+		if t.state == failed || !t.marked && t.count(failed) > 0 || t.ranPastTimeout() {
+			names = append(names, t.name)
+		}
+	}
+	slices.Sort(names)
+	isCancelled := func(t *task) bool {
+		isStopping := !hasEnded(t.state) && t.count(failed) == 0 && (!t.isTeardown() || r.skipTeardowns)
+		return t.state == cancelled || isStopping
+	}
+	o := outcome{succeeded, names}
+	switch {
+	case some(r.tasks, (*task).hasOverrun):
+		o.name = "timed_out"
+	case r.cancelled && some(r.tasks, isCancelled):
+		o.name = cancelled
+	case len(names) > 0 || some(r.tasks, (*task).isFailure):
+		o.name = failed
+	}
+	return o
+}
