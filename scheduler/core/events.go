@@ -28,12 +28,17 @@ func (s *state) setTaskState(t *task, to record.TaskState, message, reason strin
 	s.missing.add(t, s.now)
 	m := s.scratchTimeline.Moments[0]
 	m.At, m.State, m.Message, m.Reason = s.now, to, message, reason
-	timeline, err := proto.MarshalOptions{}.MarshalAppend(rec.Timeline, s.scratchTimeline)
+	rec.Timeline = appendMoments(rec.Timeline, s.scratchTimeline)
+	s.emitTask(t, "task."+record.StateName(to), message, reason)
+}
+
+// appendMoments appends entries to an encoded timeline.
+func appendMoments(timeline []byte, more *record.Timeline) []byte {
+	timeline, err := proto.MarshalOptions{}.MarshalAppend(timeline, more)
 	if err != nil {
 		panic(err) // fails only for invalid UTF-8, which validText removes
 	}
-	rec.Timeline = trimTimeline(timeline)
-	s.emitTask(t, "task."+record.StateName(to), message, reason)
+	return trimTimeline(timeline)
 }
 
 func (s *state) emitTask(t *task, typ, message, reason string) {

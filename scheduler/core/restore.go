@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -143,12 +144,11 @@ func (b *restoreWriter) renameTask(t *record.Task, runs map[string]*record.Run) 
 	b.after.SequenceThrough = max(b.after.SequenceThrough, b.seq)
 	next := t.Copy()
 	next.Id = TaskID(b.restore.Incarnation, b.seq)
-	b.put(record.TaskKey(t.Id), nil)
 	b.put(record.TaskKey(next.Id), next)
-	if !b.oneOffs[t.Job] {
-		ended := t.Copy()
-		ended.State = taskKilled
-		b.emit(taskEvent(ended, "task.killed", "replaced by task "+next.Id+" in a restore", ""))
+	if b.oneOffs[t.Job] {
+		b.put(record.TaskKey(t.Id), nil)
+	} else {
+		b.endTask(t, "replaced by task "+next.Id+" in a restore")
 		b.emit(taskEvent(next, "task.pending", next.Message, ""))
 	}
 	key := record.RunKey(t.Job, t.Run)
@@ -157,4 +157,17 @@ func (b *restoreWriter) renameTask(t *record.Task, runs map[string]*record.Run) 
 		run.Task = next.Id
 		b.put(key, run)
 	}
+}
+
+// endTask kills a pending task. Like any finished task, it stays in the journal until the history has it.
+func (b *restoreWriter) endTask(t *record.Task, message string) {
+	at := max(b.restore.At, t.StateAt)
+	ended := t.Copy()
+	ended.State, ended.Message, ended.Reason = taskKilled, message, ""
+	ended.StateAt, ended.EndedAt, ended.Withdrawn = at, at, true
+	ended.StopAt, ended.StopReason = at, message
+	ended.Timeline = appendMoments(slices.Clip(t.Timeline),
+		&record.Timeline{Moments: []*record.Moment{{At: at, State: taskKilled, Message: message}}})
+	b.put(record.TaskKey(t.Id), ended)
+	b.emit(taskEvent(ended, "task.killed", message, ""))
 }

@@ -32,7 +32,7 @@ func (m *master) adoptInstances(list Tasks) {
 	var strays []ListedTask
 	for _, t := range list.Tasks {
 		isAlive[t.ID] = t.State == MesosStaging || t.State == MesosStarting || t.State == MesosRunning
-		if t.State == MesosRunning && m.taskByID[t.ID] == nil && m.hasKeysOf(t.ID) {
+		if t.State == MesosRunning && m.isLaunchUnknown(t.ID) && m.hasKeysOf(t.ID) {
 			strays = append(strays, t)
 		}
 	}
@@ -60,6 +60,12 @@ func (m *master) adoptInstances(list Tasks) {
 	}
 	m.query(adopted) // they may have changed since the list
 	m.maybeEndGrace()
+}
+
+// isLaunchUnknown reports whether the backup lacks a task, or had it as pending, so that the restore has ended it.
+func (m *master) isLaunchUnknown(id string) bool {
+	t := m.taskByID[id]
+	return t == nil || !t.live() && t.rec.Agent == "" && t.run == nil
 }
 
 // hasKeysOf reports whether a task is of an incarnation whose secret a restore has kept. A copy of a cluster has none.
@@ -141,6 +147,10 @@ func (m *master) endAbsent(s *slot, isAlive map[string]bool, successor string) {
 // adopt completes the record of a stray, and adds it to its job.
 func (m *master) adopt(cl *class, rec *record.Task) *task {
 	rec.Attempt = cl.job.slot(rec.Instance).attempts + 1
+	if ended := m.taskByID[rec.Id]; ended != nil { // the new record overwrites it
+		ended.gone = true
+		ended.job.slot(ended.rec.Instance).forget(ended)
+	}
 	rec.Priority = m.priority(cl.job, int32(cl.spec.Priority))
 	startedAt := m.now - cl.spec.Ready.After.Millis() // so that it need not prove itself again
 	rec.CreatedAt, rec.LaunchedAt, rec.RunningAt, rec.ReadyAt = startedAt, startedAt, startedAt, m.now

@@ -157,6 +157,20 @@ func TestRestore_ANewerInstanceServesUntilItsReplacementIsReady(t *testing.T) {
 	}
 }
 
+func TestRestore_AdoptsATaskThatWasPendingInTheBackup(t *testing.T) {
+	c := newRestoredCluster(t)
+	c.must(c.service(frontend, 1))
+	newer := c.ready(frontend)[0]
+	c.backup = maps.Clone(c.records)
+	c.backup[record.TaskKey(newer.Id)] = &record.Task{Id: newer.Id, Job: frontend, Deploy: 1, Attempt: 1,
+		State: taskPending, CreatedAt: newer.CreatedAt}
+	c.restoreBackup(false)
+	require.Len(t, c.ready(frontend), 1)
+	require.Equal(t, newer.Id, c.ready(frontend)[0].Id)
+	c.run(30)
+	c.requireReplaced(newer)
+}
+
 func TestRestore_TheNextLeaderKnowsWhichTaskIsTheReplacement(t *testing.T) {
 	c := newRestoredCluster(t)
 	newer := c.restartAfterBackup(1)

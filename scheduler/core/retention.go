@@ -178,10 +178,9 @@ func dropSurplus[T finishedRecord](history bool, e T, drop func(T)) {
 }
 
 // retainTask retains a finished task, and drops the oldest of its instance or run beyond the limit. A task whose
-// attempt another one has taken over is dropped immediately.
+// attempt another one has taken over goes straight to the history.
 func (rt *retention) retainTask(t *task) {
 	if t.relaunched {
-		t.recorded = true
 		rt.dropTask(t)
 		return
 	}

@@ -168,6 +168,17 @@ func TestFinished_StaysUntilEveryHistoryHasIt(t *testing.T) {
 	require.Zero(t, a.core.Observe().FinishedTasks)
 }
 
+func TestFinished_IncludesATaskWhoseLaunchIsRepeated(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t, Config{FinishedFor: 60_000}, "a")
+	a.do(build)
+	a.do("run ci/prod/build")
+	a.do("offer a1 cpus=4 mem=4096")
+	a.do("accepted abcd-000002")
+	a.do("update abcd-000002 FAILED by=agent reason=CONTAINER_LAUNCH_FAILED Failed to launch container")
+	require.True(t, a.left[record.TaskKey("abcd-000002")], "the history gets the task of the event task.lost")
+}
+
 func TestFinished_GoesOnceOldEnough(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t, Config{FinishedFor: 60_000}, "a")

@@ -287,3 +287,33 @@ func testRestore_Rejections(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, string(restored.Get(record.KeyCluster)), secret)
 }
+
+func TestRestore_TheHistoryHasAPendingTaskThatItReplaces(t *testing.T) {
+	t.Parallel()
+	bubble.RealTime(t, "ZooKeeper")
+	s, ctx := beginGroup(t, 0), t.Context()
+	history := withHistory("sqlite://" + filepath.Join(t.TempDir(), "history.db"))
+	leader, _ := s.leader(s.start(history))
+	const job = "etl/prod/unplaced"
+	spec, err := api.ParseSpec([]byte(`{"job":"` + job + `","kind":"batch","command":"true",` +
+		`"resources":{"cpus":1,"memory":"64MiB"},"constraints":["rack = none"]}`))
+	require.NoError(t, err)
+	_, err = leader.StartDeploy(ctx, &api.DeployRequest{Spec: spec}, client.WriteOptions{})
+	require.NoError(t, err)
+	_, err = leader.StartRuns(ctx, job, make([]api.NewRun, 1), client.WriteOptions{})
+	require.NoError(t, err)
+	pending := leader.liveTaskIDs(job)
+	require.Len(t, pending, 1)
+	state, header := leader.backUp(0)
+	require.NoError(t, leader.end())
+	o := restoreOptions(s, state, header)
+	o.Replace = true
+	_, err = restore.Run(ctx, o)
+	require.NoError(t, err)
+
+	leader, _ = s.leader(s.start(history))
+	s.eventually("the history has the killed task", func() bool {
+		past, err := leader.PastTasks(ctx, api.HistoryFilter{Job: job})
+		return err == nil && len(past.Items) == 1 && past.Items[0].ID == pending[0] && past.Items[0].State == "killed"
+	})
+}

@@ -234,10 +234,11 @@ func (f *forecast) missingNote(t *record.Task) string {
 
 // strayNote returns the note for a task that is not in the backup.
 func (f *forecast) strayNote(t MesosTask) string {
+	cur, isKnown := f.after[record.TaskKey(t.ID)].(*record.Task)
 	switch {
 	case t.State == core.MesosUnreachable:
 		return "its agent is unreachable: killed when the agent returns"
-	case f.after[record.TaskKey(t.ID)] != nil:
+	case isKnown && cur.Agent != "":
 		return core.AdoptedMessage
 	case t.Name == "":
 		return ""

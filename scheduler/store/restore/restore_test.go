@@ -126,8 +126,10 @@ func TestBegin_AvoidsIDsOfLostIncarnation(t *testing.T) {
 	require.Equal(t, []byte{0xff, 0, 7}, after.Get("zebra/1"), "and so do records")
 	require.Equal(t, w.Get(record.TaskKey("abcd-000001")), after.Get(record.TaskKey("abcd-000001")),
 		"what runs keeps its id")
-	require.Nil(t, after.Get(record.TaskKey("abcd-000002")), "what waits may have been launched under its id since")
-	require.Nil(t, after.Get(record.TaskKey("abcd-000003")))
+	for _, id := range []string{"abcd-000002", "abcd-000003"} {
+		require.Equal(t, record.TaskState_TASK_STATE_KILLED, get[record.Task](t, after, record.TaskKey(id)).State,
+			"a pending task may have been launched under its id since")
+	}
 	renamed := get[record.Run](t, after, record.RunKey(load, "r1")).Task
 	require.Equal(t, "r1", get[record.Task](t, after, record.TaskKey(renamed)).Run)
 	require.Equal(t, "efgh", core.IncarnationOf(renamed))
