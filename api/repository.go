@@ -26,7 +26,8 @@ type Repository struct {
 	Since    *time.Time `json:"since,omitempty"`   // when the problems began
 	// Number of jobs and pools in each sync state.
 	Sync map[SyncState]int `json:"sync,omitempty"`
-	// One line each for the first ten jobs and pools that are out of sync, failed deploys first.
+	// One line each for the first ten jobs and pools that are out of sync, failed deploys first. That includes orphans
+	// whose schedule still starts runs.
 	OutOfSync []string `json:"out_of_sync,omitempty"`
 	// Jobs that the repository has, or had. A list has none, or only the job that it is filtered by.
 	Jobs []RepositoryJob `json:"jobs,omitempty"`
@@ -57,6 +58,7 @@ func (r Repository) Trouble() string {
 			total += n
 		}
 	}
+	total = max(total, len(r.OutOfSync)) // which may have orphans
 	if total > 1 {
 		return fmt.Sprintf("%s (and %d more out of sync)", r.OutOfSync[0], total-1)
 	}
@@ -115,6 +117,8 @@ type RepositoryJob struct {
 	State DeployState `json:"state,omitempty"`
 	// Gone is true if the repository no longer has the job, which still exists.
 	Gone bool `json:"gone,omitempty"`
+	// StillScheduled is true if the job is orphaned, and its schedule still starts runs. That needs attention.
+	StillScheduled bool `json:"still_scheduled,omitempty"`
 	// Whether the job matches its file.
 	Sync   SyncState `json:"sync,omitempty"`
 	Detail string    `json:"detail,omitempty"` // how it differs; absent if it is synced or deploying

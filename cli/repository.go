@@ -81,7 +81,7 @@ func repositoryCheckCommand(a *app) *cobra.Command {
 until the deploys have begun.
 
 Exit status: 1 if the commit is rejected or one of its deploys has failed, 7 if a job or
-pool was changed by hand, otherwise 0.`,
+pool was changed by hand or an orphaned job still runs on its schedule, otherwise 0.`,
 		ValidArgsFunction: completeFirst(a, repositoryNames),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			r, err := c.CheckRepository(cmd.Context(), args[0])

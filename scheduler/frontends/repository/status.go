@@ -136,12 +136,23 @@ func visibleJobs(v *engine.View, rec *record.Repository, vis visibility) (jobs [
 			job.State = api.DeployState(record.StateName(a.state))
 		}
 		job.Sync, job.Detail = a.syncState(v, j)
+		if job.Sync == api.SyncOrphaned && isScheduled(v, j.Job) {
+			job.StillScheduled = true
+			job.Detail = "its schedule still starts runs, although it is " + job.Detail
+		}
 		if job.Sync != "" {
 			job.Detail = plain.OneLine(job.Detail, maxDetail)
 			jobs = append(jobs, job)
 		}
 	}
 	return jobs
+}
+
+// isScheduled reports whether a job has a schedule, and is not paused.
+func isScheduled(v *engine.View, key string) bool {
+	job := v.Job(key)
+	spec, err := api.ParseSpec(v.Deploy(key, job.GetDeploy()).GetSpec())
+	return err == nil && spec.Schedule != nil && !job.Paused
 }
 
 // withOtherOwners accounts for jobs that another repository defines too. One that has moved there is not an orphan.
@@ -207,6 +218,9 @@ func summarize(r *api.Repository) {
 	}
 	for _, j := range r.Jobs {
 		add(j.Job, j.Sync, j.Detail)
+		if j.StillScheduled {
+			drifted = append(drifted, j.Job+": "+j.Detail)
+		}
 	}
 	for _, p := range r.Pools {
 		add("pool "+p.Pool, p.Sync, p.Detail)
