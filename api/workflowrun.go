@@ -103,6 +103,9 @@ func (i RunInterval) layout() string {
 type Gap struct {
 	RunInterval
 	Command string `json:"command"` // command line that fills the gap
+	// Only in a list of lost dates: those that no run gets, because this one interval spans a change of schedule.
+	LostDates []string `json:"lost_dates,omitempty"`
+	Warning   string   `json:"warning,omitempty"` // explains the lost dates, for people
 }
 
 // RunPart identifies the workflow task that a child run belongs to.
@@ -134,6 +137,8 @@ type Backfill struct {
 	Again       bool `json:"again,omitempty"`        // also cover intervals whose run has succeeded
 	Plan        bool `json:"plan,omitempty"`         // only report which intervals would be covered
 	IgnoreAfter bool `json:"ignore_after,omitempty"` // do not wait for the jobs in `after`
+	// First give the dates that a change of schedule has lost in the range their own, incomplete intervals.
+	Split bool `json:"split,omitempty"`
 }
 
 // Backfilled is the response to a Backfill.

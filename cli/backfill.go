@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -33,14 +35,15 @@ The runs start as others end, --limit at a time.`,
 			if err != nil {
 				return err
 			}
-			b.From, err = parseTimeIn("--from", from, zone)
+			start, err := parseLocalTime("--from", from)
 			if err != nil {
 				return err
 			}
-			b.To, err = parseTimeIn("--to", to, zone)
+			end, err := parseLocalTime("--to", to)
 			if err != nil {
 				return err
 			}
+			b.From, b.To = start.in(zone), end.in(zone)
 			return backfill(cmd.Context(), a.output, c, args[0], b, f)
 		}),
 	}
@@ -48,6 +51,7 @@ The runs start as others end, --limit at a time.`,
 	c.Flags().StringVar(&to, "to", "", "cover intervals that start before this `time`")
 	c.Flags().IntVar(&b.Limit, "limit", 1, "how many runs are active at a time")
 	c.Flags().BoolVar(&b.Again, "again", false, "also cover intervals that have had a successful run")
+	c.Flags().BoolVar(&b.Split, "split", false, "give dates that a change of schedule has lost their own intervals")
 	f.add(c)
 	c.Flags().BoolVar(&b.IgnoreAfter, "ignore-after", false, ignoreAfterUsage)
 	must(c.MarkFlagRequired("from"))
@@ -102,15 +106,25 @@ func printBackfill(o *output, job string, b api.Backfill, resp *api.Backfilled) 
 		if resp.Unfinished > 0 {
 			o.printf("Left out %s with an unfinished run.\n", english.Count(resp.Unfinished, "interval"))
 		}
-		for _, warning := range resp.Warnings {
-			o.warn(warning)
-		}
+		o.warn(resp.Warnings...)
+		o.warn(otherZoneWarnings(b.From.Location(), resp.Intervals)...)
 	})
 	if err == nil && n+resp.Complete+resp.Unfinished == 0 {
 		return failuref("nothing to run: no elapsed interval of %s starts at or after %s and before %s", job,
 			b.From.Format(time.RFC3339), b.To.Format(time.RFC3339))
 	}
 	return err
+}
+
+// otherZoneWarnings warns if the dates of a backfill were read in another zone than that of its intervals.
+func otherZoneWarnings(zone *time.Location, intervals []api.RunInterval) []string {
+	for _, i := range intervals {
+		if i.Zone != "" && i.Start.In(zone).Format(time.DateOnly) != i.Date {
+			return []string{"the interval that starts at " + i.Start.In(zone).Format(time.RFC3339) + " has the date " +
+				i.Date + ", since the schedule's zone was " + i.Zone + " then"}
+		}
+	}
+	return nil
 }
 
 func gapsCommand(a *app) *cobra.Command {
@@ -125,6 +139,13 @@ func gapsCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			lost, err := lostDates(cmd.Context(), c, args[0])
+			if err != nil {
+				return err
+			}
+			for _, gap := range lost {
+				a.warn(gap.Warning)
+			}
 			return a.show(page.Items, func() {
 				printGaps(a.output, args[0], page.Items, len(page.Items))
 				if len(page.Items) == 0 {
@@ -133,6 +154,19 @@ func gapsCommand(a *app) *cobra.Command {
 			})
 		}),
 	}
+}
+
+// lostDates returns the intervals of a workflow with lost dates, or nil if the scheduler is too old to report them.
+func lostDates(ctx context.Context, c *client.Client, job string) ([]api.Gap, error) {
+	page, err := c.LostDates(ctx, job)
+	if p := new(api.Problem); errors.As(err, &p) &&
+		(p.Status == http.StatusBadRequest || p.Status == http.StatusUnprocessableEntity) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(page.Items, func(gap api.Gap) bool { return len(gap.LostDates) == 0 }), nil
 }
 
 // maxGapsShown is how many gaps other commands print.
@@ -156,19 +190,27 @@ func scheduleZone(ctx context.Context, c *client.Client, job string) (*time.Loca
 		return nil, err
 	}
 	if j.Spec == nil || j.Spec.Schedule == nil {
-		return nil, failuref("%s has no schedule, so its runs cover no intervals", job)
+		return nil, failuref("%s has no schedule, so its new runs cover no intervals: deploy it with one first", job)
 	}
 	return time.LoadLocation(j.Spec.Schedule.Zone)
 }
 
-// parseTimeIn is parseTime for a time zone.
-func parseTimeIn(flag, text string, zone *time.Location) (time.Time, error) {
+// localTime is a time from a flag. Without an offset, it depends on the zone of a schedule.
+type localTime struct {
+	time      time.Time
+	hasOffset bool
+}
+
+func parseLocalTime(flag, text string) (localTime, error) {
 	t, err := parseTime(flag, text)
-	if err != nil || t.IsZero() {
-		return t, err
+	_, offsetErr := time.Parse(time.RFC3339, text)
+	return localTime{t, offsetErr == nil}, err
+}
+
+func (l localTime) in(zone *time.Location) time.Time {
+	t := l.time
+	if l.hasOffset || t.IsZero() {
+		return t
 	}
-	if _, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, nil
-	}
-	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, zone), nil
+	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, zone)
 }

@@ -198,25 +198,27 @@ func parseRerunArgs(
 }
 
 // runsBetween returns the runs of a workflow that start in a range of time, oldest first: those that did not succeed,
-// or all. Of several runs for an interval, only the newest counts.
+// or all. Of several runs for an interval, only the newest counts. Times without an offset are in each run's own zone.
 func runsBetween(
 	ctx context.Context, o *output, c *client.Client, job string, start, end timeFlag, all bool,
 ) (ids []string, err error) {
-	zone, err := scheduleZone(ctx, c, job)
+	from, err := parseLocalTime(start.name, start.text)
 	if err != nil {
 		return nil, err
 	}
-	from, err := parseTimeIn(start.name, start.text, zone)
+	to, err := parseLocalTime(end.name, end.text)
 	if err != nil {
 		return nil, err
 	}
-	to, err := parseTimeIn(end.name, end.text, zone)
-	if err != nil {
-		return nil, err
-	}
-	runs, err := latestRuns(ctx, c, job, from, func(i *api.RunInterval) bool {
-		return !i.Start.Before(from) && (to.IsZero() || i.Start.Before(to))
+	hasIntervals := false
+	runs, err := latestRuns(ctx, c, job, from.in(time.UTC).AddDate(0, 0, -1), func(i *api.RunInterval) bool {
+		hasIntervals = true
+		zone := i.Location()
+		return !i.Start.Before(from.in(zone)) && (to.time.IsZero() || i.Start.Before(to.in(zone)))
 	})
+	if err == nil && !hasIntervals {
+		_, err = scheduleZone(ctx, c, job) // fails without a schedule
+	}
 	unfinished, neverRan := 0, false
 	for _, r := range runs {
 		switch {

@@ -30,6 +30,12 @@ func resolveRun(ctx context.Context, c *client.Client, arg string) (target, erro
 	case err != nil:
 		return t, err
 	case len(runs) == 0:
+		lost, _ := lostDates(ctx, c, t.job) // they only explain the error
+		for _, gap := range lost {
+			if slices.Contains(gap.LostDates, t.rest) {
+				return t, notFoundf("%s", gap.Warning)
+			}
+		}
 		return t, notFoundf("%s has no run with the date %s: `perigee run list %[1]s` lists its runs", t.job, t.rest)
 	case len(runs) > 1:
 		return t, usageErrorf("%s has %d intervals with the date %s: name a run by its ID, "+

@@ -55,6 +55,11 @@ func (c *Client) Gaps(ctx context.Context, job string) (*api.Page[api.Gap], erro
 	return getJobResource[api.Page[api.Gap]](ctx, c, job, "/gaps", nil)
 }
 
+// LostDates returns the intervals of a workflow in which a change of schedule has lost dates, oldest first.
+func (c *Client) LostDates(ctx context.Context, job string) (*api.Page[api.Gap], error) {
+	return getJobResource[api.Page[api.Gap]](ctx, c, job, "/gaps", url.Values{"lost_dates": {"true"}})
+}
+
 func workflowTaskPath(run, task string) string {
 	return workflowRunsPath + "/" + url.PathEscape(run) + "/tasks/" + url.PathEscape(task)
 }

@@ -17,6 +17,7 @@ func (rn *runs) setSchedule(j *job) error {
 	j.cron = nil
 	s := j.target().class.spec.Schedule
 	if s == nil && len(j.rec.PastSchedules) == 0 {
+		j.timeline = nil
 		return nil
 	}
 	rn.charge(len(j.rec.PastSchedules) * unitsPerClass)
@@ -35,15 +36,10 @@ func (rn *runs) setSchedule(j *job) error {
 func (rn *runs) changeSchedule(j *job, old *api.Schedule) {
 	rec := rn.editJob(j)
 	now := max(rec.DecidedThrough, rn.wall()/1000) // another leader's clock may have been ahead
-	hasIntervals := len(rec.PastSchedules) > 0 ||
-		old != nil &&
-			(interval.KnownSince(j.coverage) != 0 || rec.LastRunAt != 0 || j.accepted.n > 0 || j.hasUndecided(now))
-	if hasIntervals && interval.IsChange(old, j.target().class.spec.Schedule) {
-		if n := len(rec.PastSchedules); n > 0 {
-			now = max(now, rec.PastSchedules[n-1].Until)
-		}
-		past := append(rec.PastSchedules, interval.Retire(old, now))
-		rec.PastSchedules = past[max(0, len(past)-interval.MaxPastSchedules):]
+	hasIntervals, current := j.hasIntervals(old, now), j.target().class.spec.Schedule
+	if hasIntervals && interval.IsChange(old, current) {
+		rec.PastSchedules = j.pastSchedulesWith(old, now)
+		now = rec.PastSchedules[len(rec.PastSchedules)-1].Until
 	}
 	if err := rn.setSchedule(j); err != nil {
 		panic(err) // see admit.Parsed.ScheduleErr
@@ -52,6 +48,26 @@ func (rn *runs) changeSchedule(j *job, old *api.Schedule) {
 		rec.DecidedThrough = now
 	}
 	rn.armCronTimer(j)
+}
+
+// hasIntervals reports whether a job had a run or a due time, so that its past has to outlast its schedule. s may
+// be nil.
+func (j *job) hasIntervals(s *api.Schedule, now int64) bool {
+	if len(j.rec.PastSchedules) > 0 {
+		return true
+	}
+	hasRuns := interval.KnownSince(j.coverage) != 0 || j.rec.LastRunAt != 0 || j.accepted.n > 0
+	return s != nil && (hasRuns || j.hasUndecided(now))
+}
+
+// pastSchedulesWith returns the past schedules of a job once another one, which may be nil, has ended.
+func (j *job) pastSchedulesWith(s *api.Schedule, now int64) []*record.PastSchedule {
+	past := slices.Clip(j.rec.PastSchedules)
+	if n := len(past); n > 0 {
+		now = max(now, past[n-1].Until)
+	}
+	past = append(past, interval.Retire(s, now))
+	return past[max(0, len(past)-interval.MaxPastSchedules):]
 }
 
 // hasUndecided reports whether intervals of a workflow have ended without a run or a record, as they do in a pause.

@@ -13,13 +13,13 @@ import (
 
 // withInterval sets the start and time zone of a workflow run's interval from its instant, unless they are already set.
 func (j *job) withInterval(rec *record.Run) *record.Run {
-	if rec.Instant == 0 || j.cron == nil || j.kind() != api.KindWorkflow {
+	if rec.Instant == 0 || j.timeline == nil || j.kind() != api.KindWorkflow {
 		return rec
 	}
 	if rec.Since == 0 {
-		rec.Since = j.cron.Before(rec.Instant)
+		rec.Since = j.timeline.Before(rec.Instant)
 	}
-	rec.Zone = cmp.Or(rec.Zone, j.cron.Zone(rec.Since).String())
+	rec.Zone = cmp.Or(rec.Zone, j.timeline.Zone(rec.Since).String())
 	return rec
 }
 
@@ -44,6 +44,21 @@ func (r *run) location() *time.Location {
 	return j.zone
 }
 
+// lostIntervalInput returns a field that takes a value from a run's interval in one definition of its workflow, if
+// another one has no schedule, and so cannot. Otherwise it returns "".
+func (r *run) lostIntervalInput(l *ledger, from, to *class) string {
+	if r.rec.Since == 0 || from.spec.Schedule == nil || to.spec.Schedule != nil {
+		return ""
+	}
+	l.charge(len(from.spec.Tasks))
+	for _, n := range from.tasksGraph().Nodes {
+		if field := n.IntervalInput(); field != "" {
+			return field
+		}
+	}
+	return ""
+}
+
 // checkWorkflowOptions rejects workflow runs with options that apply only to runs with a task of their own.
 func checkWorkflowOptions(j *job, all []NewRun) *Error {
 	hasOptions := func(n NewRun) bool {
@@ -61,7 +76,7 @@ func checkWorkflowOptions(j *job, all []NewRun) *Error {
 
 // decideEnded decides an interval of a workflow that has ended just now, ahead of its timer.
 func (rn *runs) decideEnded(j *job) {
-	if j.postponedAt == 0 && j.hasUndecided(rn.wall()/1000) && !rn.postponeSkip(j) {
+	if j.cron != nil && j.postponedAt == 0 && j.hasUndecided(rn.wall()/1000) && !rn.postponeSkip(j) {
 		rn.decideCron(j)
 	}
 }
@@ -73,7 +88,7 @@ func (j *job) isCovered(instant int64) bool {
 
 // chooseIntervals assigns intervals to manually started workflow runs, and rejects a second run of an interval.
 func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
-	if j.kind() != api.KindWorkflow || j.cron == nil {
+	if j.kind() != api.KindWorkflow {
 		return op.Runs, nil
 	}
 	if !op.Plan {
@@ -83,41 +98,72 @@ func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 	for i := range all {
 		n := &all[i]
 		switch {
+		case n.Instant == 0 && j.cron == nil:
+			continue
 		case n.Instant == 0 && n.RerunOf != "":
 			return nil, conflict("run %s of %s is older than its schedule, and covers no interval: start a new run",
 				n.RerunOf, j.rec.Key)
 		case n.Instant == 0:
 			n.Instant = j.cron.Before(rn.wall()/1000 + 1)
 		case n.Instant > rn.wall()/1000:
-			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, j.cron.Format(n.Instant))
+			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, j.formatTime(n.Instant))
 		}
 		if other := j.coveringRun(n.Instant); other != "" && other != n.RerunOf {
 			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other, j.rec.Key)
 		}
 		if chosen[n.Instant] {
 			return nil, conflict("two of these runs of %s cover the interval that ends at %s: "+
-				"an interval has one run at a time", j.rec.Key,
-				j.cron.Format(n.Instant))
+				"an interval has one run at a time", j.rec.Key, j.formatTime(n.Instant))
 		}
 		chosen[n.Instant] = true
 	}
 	return all, nil
 }
 
+// formatTime formats a time for people, in the zone that the job's schedule had then.
+func (j *job) formatTime(at int64) string {
+	if j.timeline == nil { // earlier versions kept no past schedules
+		return time.Unix(at, 0).UTC().Format(time.DateTime + " MST")
+	}
+	return j.timeline.Format(at)
+}
+
+// repetitionWarnings warns if the interval that a manual run of a workflow gets is already complete.
+func (j *job) repetitionWarnings(instant int64) []string {
+	if interval.SpanAt(j.coverage, instant) == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the latest interval of %s, %s, already has a successful run, and this run repeats it",
+		j.rec.Key, j.cron.Describe(j.cron.Before(instant), instant))}
+}
+
 // backfill starts a run for each interval in a range that has had no successful one.
 func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 	switch {
-	case j.kind() != api.KindWorkflow || j.cron == nil:
+	case j.kind() != api.KindWorkflow || j.timeline == nil:
 		return Result{}, conflict("%s is not a scheduled workflow, so there are no intervals to fill", j.rec.Key)
+	case j.cron == nil:
+		return Result{}, conflict("%s has no schedule any more: deploy it with one to fill its intervals", j.rec.Key)
 	case j.rec.Paused && !op.Plan:
 		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
 	}
 	if !op.Plan {
 		fs.runs.decideEnded(j)
 	}
-	result, starts, err := fs.selectIntervals(j, op)
+	tiling, warnings, err := fs.tilingFor(j, op)
+	if err != nil {
+		return Result{}, err
+	}
+	result, starts, err := fs.selectIntervals(j, tiling, op)
+	if err != nil {
+		return Result{}, err
+	}
+	if len(warnings) == 0 {
+		warnings = coveredRangeWarnings(tiling.timeline, op)
+	}
+	result.Warnings = append(result.Warnings, warnings...)
 	if len(result.Instants) == 0 {
-		return result, err
+		return result, nil
 	}
 	n := len(result.Instants)
 	values, problems := j.target().class.bind(&fs.ledger, nil)
@@ -134,6 +180,7 @@ func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error
 	if err := fs.runs.checkShare(j, n, n*bulkOf(size)); err != nil {
 		return Result{}, err
 	}
+	fs.recordSplit(j, tiling)
 	group := "backfill-" + fs.nextID()
 	fs.runs.accept(j, n, nil, func(i int) (*record.Run, binding) {
 		instant := result.Instants[i]
@@ -148,14 +195,14 @@ func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error
 }
 
 // selectIntervals returns the intervals that a backfill runs, and counts those that it leaves out.
-func (fs *workflows) selectIntervals(j *job, op Backfill) (result Result, starts []int64, err *Error) {
+func (fs *workflows) selectIntervals(j *job, t tiling, op Backfill) (result Result, starts []int64, err *Error) {
 	result = Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
-	for n, start := 0, j.cron.Next(op.From-1); start != 0 && start < op.To; n++ {
-		end := j.cron.Next(start)
+	for n, start := 0, t.timeline.Next(op.From-1); start != 0 && start < op.To; n++ {
+		end := t.timeline.Next(start)
 		fs.charge(unitsPerInstant)
 		if end == 0 || end > fs.wall()/1000 {
 			result.Warnings = append(result.Warnings, fmt.Sprintf("the intervals from %s on are not over yet",
-				j.cron.Format(start)))
+				t.timeline.Format(start)))
 			break
 		}
 		switch {
@@ -167,7 +214,7 @@ func (fs *workflows) selectIntervals(j *job, op Backfill) (result Result, starts
 			}
 		case j.coveringRun(end) != "":
 			result.Unfinished++
-		case !op.IncludeSucceeded && interval.SpanAt(j.coverage, end) != nil:
+		case !op.IncludeSucceeded && interval.SpanAt(t.coverage, end) != nil:
 			result.Complete++
 		default:
 			starts, result.Instants = append(starts, start), append(result.Instants, end)

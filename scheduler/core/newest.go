@@ -51,6 +51,9 @@ func (rn *runs) useNewest(r *run) {
 	rec, old, spec := rn.editRun(r), from.class.spec, to.class.spec
 	rn.tenants.removeRun(r, workflowOf(rn.jobByKey, r))
 	r.job.runs.count(r, -1)
+	if rec.Since != 0 { // earlier versions left the zone to the run's spec
+		rec.Zone = r.location().String()
+	}
 	rec.Deploy = to.rec.Number
 	rn.setParameters(r, values)
 	r.job.runs.count(r, 1)
@@ -100,6 +103,10 @@ func (rn *runs) fit(r *run, from, to *class) (binding, *misfit) {
 	}
 	if problems := to.spec.CheckRunResources(r.rec.Resources.API()); len(problems) > 0 {
 		return values, &misfit{"resources", problems[0]}
+	}
+	if field := r.lostIntervalInput(&rn.ledger, from, to); field != "" {
+		return values, &misfit{"parameters",
+			api.ProblemField{Location: field, Message: "comes from the run's interval, which needs a schedule"}}
 	}
 	return values, nil
 }

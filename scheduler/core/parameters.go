@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 )
 
 // parameterSet has parameters that many runs have in common. It never changes.
@@ -118,4 +119,26 @@ func (cl *class) bind(l *ledger, given map[string]string) (binding, []api.Proble
 	l.charge(len(cl.deploy.rec.Spec) / checkedPerUnit)
 	all, problems := cl.spec.BindParameters(given)
 	return binding{own: all}, problems
+}
+
+// bindChild is like bind, for the parameters that a workflow gives to a child run. A task job also accepts those of an
+// interval that it does not declare, since the workflow may have lost its schedule after the run was created.
+func (cl *class) bindChild(l *ledger, given map[string]string) (binding, []api.ProblemField) {
+	undeclared := map[string]string{}
+	for _, name := range flow.IntervalParameters {
+		value, isGiven := given[name]
+		_, isDeclared := cl.spec.Parameters[name]
+		if isGiven && !isDeclared {
+			undeclared[name] = value
+		}
+	}
+	if len(undeclared) == 0 || cl.job.rec.Workflow == "" {
+		return cl.bind(l, given)
+	}
+	given = maps.Clone(given)
+	maps.DeleteFunc(given, func(name, _ string) bool { _, ok := undeclared[name]; return ok })
+	b, problems := cl.bind(l, given)
+	maps.Copy(undeclared, b.own)
+	b.own = undeclared
+	return b, problems
 }

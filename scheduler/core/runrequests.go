@@ -95,6 +95,7 @@ type Backfill struct {
 	MaxParallel      int   // how many run at a time
 	IncludeSucceeded bool  // include intervals that have succeeded
 	SkipUpstreamWait bool  // the runs do not wait for other jobs
+	Split            bool  // first give lost dates their own intervals; see interval.Loss
 	Plan             bool  // only report the intervals
 }
 
@@ -109,6 +110,9 @@ func (op Backfill) subject(rq *requests) subject {
 func (op Backfill) apply(rq *requests) (Result, *Error) {
 	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) {
 		result, err := rq.workflows.backfill(j, op, rq.actor)
+		if op.Split {
+			rq.note("split", true)
+		}
 		rq.note("started_runs", len(result.Runs))
 		rq.note("group", result.Group)
 		return result, err

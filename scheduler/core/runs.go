@@ -238,7 +238,11 @@ func (rn *runs) bindRuns(j *job, op StartRuns) (bound []binding, bulk int, err *
 		if err != nil {
 			return nil, 0, err
 		}
-		b, problems := d.class.bind(&rn.ledger, n.Parameters)
+		bind := d.class.bind
+		if n.RerunOf != "" { // it may repeat a child run
+			bind = d.class.bindChild
+		}
+		b, problems := bind(&rn.ledger, n.Parameters)
 		for _, p := range problems {
 			p.Location = fmt.Sprintf("runs[%d].%s", i, p.Location)
 			errs = append(errs, p)
@@ -288,9 +292,15 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if err != nil {
 		return Result{}, err
 	}
+	requested := op.Runs
 	op.Runs, err = rn.chooseIntervals(j, op)
 	if err != nil {
 		return Result{}, err
+	}
+	for i, n := range op.Runs {
+		if isChosen := n.Instant != requested[i].Instant; isChosen {
+			warnings = append(warnings, j.repetitionWarnings(n.Instant)...)
+		}
 	}
 	result := Result{Job: op.Job, Changed: !op.Plan, Deploy: j.rec.Deploy, Revision: j.rec.Revision, Warnings: warnings}
 	if op.Plan {

@@ -109,7 +109,7 @@ func (fs *workflows) newTaskInput(w *run, s *workflowTask, cl *class, item strin
 	for _, name := range fromItem {
 		given[name] = item
 	}
-	b, problems := cl.bind(&fs.ledger, given)
+	b, problems := cl.bindChild(&fs.ledger, given)
 	if len(problems) > 0 {
 		p := problems[0]
 		return nil, fmt.Errorf("%s cannot run with these parameters: %s %s", cl.job.rec.Key, p.Location, p.Message)

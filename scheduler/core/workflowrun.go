@@ -66,9 +66,7 @@ func newWorkflowRun(l *ledger, w *run) *workflowRun {
 		n := g.Node(name)
 		return f.output(n), f.state(n)
 	}}
-	if w.rec.Instant != 0 && cl.spec.Schedule != nil {
-		f.sources.Interval = flow.IntervalOf(w.rec.Since, w.rec.Instant, w.location())
-	}
+	f.sources.Interval = flow.IntervalOf(w.rec.Since, w.rec.Instant, w.location())
 	f.sources.Partial = func(name string) *flow.Output { return f.partialOutput(l, g.Node(name)) }
 	for _, done := range w.rec.Resolved {
 		if n := g.Node(done.Task); n != nil {

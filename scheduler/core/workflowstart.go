@@ -30,7 +30,7 @@ func (fs *workflows) reconcileWorkflow(j *job) {
 func (fs *workflows) beginRuns(j *job) bool {
 	q := &j.runs
 	for !j.rec.Paused && !j.rec.Removing {
-		if fs.mayBeginRun(j) {
+		if next := q.queued.first(); next != nil && fs.mayBeginRun(next) {
 			q.promote(&q.queued)
 		}
 		if fs.hasCapacity(j) {
@@ -61,7 +61,7 @@ func (fs *workflows) beginOrPark(w *run) {
 	switch backfill := q.backfillOf(w); {
 	case reason != "":
 		q.park(w, dep)
-	case backfill == nil && !fs.mayBeginRun(j):
+	case backfill == nil && !fs.mayBeginRun(w):
 		q.enqueue(w, &q.queued)
 	case backfill != nil && backfill.active >= int(w.rec.MaxParallel):
 		q.enqueue(w, &backfill.waiting)
@@ -83,13 +83,15 @@ func (fs *workflows) hasCapacity(j *job) bool {
 	return j.children.activeTasks < maxActiveTasks && fs.tenants.forJob(j).activeTasks < maxTeamActiveTasks
 }
 
-// mayBeginRun reports whether a workflow may begin another run that belongs to no backfill.
-func (fs *workflows) mayBeginRun(j *job) bool {
-	limit := api.MaxItems
-	if s := j.target().class.spec.Schedule; s != nil {
-		if limit = 1; s.Overlap == api.OverlapAllow {
-			limit = s.MaxRuns
-		}
+// mayBeginRun reports whether a workflow may begin a run that belongs to no backfill. Runs with an interval still take
+// turns after the schedule is removed.
+func (fs *workflows) mayBeginRun(w *run) bool {
+	j, limit := w.job, 1
+	switch s := j.target().class.spec.Schedule; {
+	case s == nil && w.rec.Instant == 0:
+		limit = api.MaxItems
+	case s != nil && s.Overlap == api.OverlapAllow:
+		limit = s.MaxRuns
 	}
 	return j.runs.active == 0 || j.runs.active < limit && fs.hasCapacity(j)
 }

@@ -69,12 +69,12 @@ func (c *chainReader) link(r *record.Run) {
 
 // runSubject identifies runs that produce the same data, by their interval and given parameters.
 type runSubject struct {
-	instant    int64
-	parameters uint64
+	since, instant int64
+	parameters     uint64
 }
 
 func (c *chainReader) subjectOf(r *record.Run) runSubject {
-	subject := runSubject{instant: r.Instant}
+	subject := runSubject{since: r.Since, instant: r.Instant}
 	if len(r.Given) > 0 && r.Shared != "" {
 		r = c.v.Resolve(r)
 	}

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"context"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/interval"
@@ -13,6 +15,7 @@ import (
 type listGapsInput struct {
 	JobPath
 	ReadParams
+	LostDates bool `query:"lost_dates" doc:"Instead, list the intervals in which a change of schedule lost dates"`
 }
 
 // listGaps lists the ranges of intervals that have neither a successful nor an unfinished run.
@@ -24,6 +27,9 @@ func (s workflowHandlers) listGaps(
 	}
 	job, coverage, gaps := v.Job(in.key()), v.Coverage(in.key()), []api.Gap{}
 	timeline, since := s.timelineOf(v, job), interval.KnownSince(coverage)
+	if timeline != nil && in.LostDates {
+		return singlePage(lostDates(job.Key, timeline)), nil
+	}
 	if timeline == nil || since == 0 {
 		return singlePage(gaps), nil
 	}
@@ -34,20 +40,35 @@ func (s workflowHandlers) listGaps(
 		}
 		return true
 	})
-	for _, gap := range interval.Gaps(spans, since, timeline.Before(job.DecidedThrough+1)) {
+	through := timeline.Before(max(job.DecidedThrough, timeline.RemovedAt()) + 1)
+	for _, gap := range interval.Gaps(spans, since, through) {
 		gaps = append(gaps, api.Gap{RunInterval: runInterval(gap.Since, gap.Through, timeline.Zone(gap.Since)),
 			Command: timeline.BackfillCommand(job.Key, gap.Since, gap.Through)})
 	}
 	return singlePage(gaps), nil
 }
 
-// timelineOf returns the timeline of a job, nil if it has no schedule. job may be nil.
+// lostDates returns the intervals of a workflow in which dates have no run.
+func lostDates(job string, timeline *interval.Timeline) []api.Gap {
+	all := []api.Gap{}
+	for _, loss := range timeline.Losses(math.MinInt64, math.MaxInt64) {
+		gap := api.Gap{RunInterval: runInterval(loss.Since, loss.Through, timeline.Zone(loss.Since)),
+			Command: loss.SplitCommand(job), Warning: loss.Warning(job)}
+		for _, date := range loss.Dates {
+			gap.LostDates = append(gap.LostDates, date.Format(time.DateOnly))
+		}
+		all = append(all, gap)
+	}
+	return all
+}
+
+// timelineOf returns the timeline of a job, nil if it has neither a schedule nor past ones. job may be nil.
 func (s *common) timelineOf(v *engine.View, job *record.Job) *interval.Timeline {
 	if job == nil {
 		return nil
 	}
 	p := s.specs.Get(v.Deploy(job.Key, job.Deploy))
-	if p == nil || p.Spec.Schedule == nil {
+	if p == nil || p.Spec.Schedule == nil && len(job.PastSchedules) == 0 {
 		return nil
 	}
 	// Core quarantines a job with an unknown zone.

@@ -26,7 +26,7 @@ func (s workflowHandlers) backfill(
 	}
 	result, v, err := s.execute(ctx,
 		core.Backfill{Job: in.key(), From: b.From.Unix(), To: b.To.Unix(), MaxParallel: b.Limit,
-			IncludeSucceeded: b.Again, Plan: b.Plan, SkipUpstreamWait: b.IgnoreAfter})
+			IncludeSucceeded: b.Again, Split: b.Split, Plan: b.Plan, SkipUpstreamWait: b.IgnoreAfter})
 	if err != nil {
 		return nil, err
 	}
@@ -34,6 +34,11 @@ func (s workflowHandlers) backfill(
 		Intervals: make([]api.RunInterval, len(result.Instants)),
 		Complete:  result.Complete, Unfinished: result.Unfinished, Warnings: result.Warnings}
 	if timeline := s.timelineOf(v, v.Job(in.key())); timeline != nil {
+		if b.Split { // a plan has not recorded it
+			for _, loss := range timeline.Losses(b.From.Unix(), b.To.Unix()) {
+				timeline = timeline.Split(loss, nil)
+			}
+		}
 		for i, end := range result.Instants {
 			start := timeline.Before(end)
 			out.Intervals[i] = runInterval(start, end, timeline.Zone(start))
@@ -75,6 +80,7 @@ func (s workflowHandlers) rerun(
 	if b.Plan {
 		return singlePage(all), nil
 	}
+	rerun.ShareQueue(op.Runs)
 	result, _, err := s.execute(ctx, op)
 	if err != nil {
 		return nil, err

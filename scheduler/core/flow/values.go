@@ -84,6 +84,27 @@ func IntervalOf(since, instant int64, zone *time.Location) Interval {
 	return Interval{time.Unix(since, 0).In(zone), time.Unix(instant, 0).In(zone)}
 }
 
+// IntervalParameters are the names in Interval.Parameters.
+var IntervalParameters = []string{"date", "end", "start"}
+
+// IntervalInput returns the path of the task's first field that takes a value from the interval, "" if there is none.
+func (n *Node) IntervalInput() string {
+	t := n.Task
+	isInterval := func(from string) bool {
+		origin, _ := api.SplitSource(from)
+		return origin == api.FromInterval
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Parameters)) {
+		if isInterval(t.Parameters[name].From) {
+			return "tasks." + n.Name + ".parameters." + name
+		}
+	}
+	if t.Each != nil && isInterval(t.Each.From) {
+		return "tasks." + n.Name + ".each"
+	}
+	return ""
+}
+
 // Parameters returns the values that a task gets about the interval.
 func (i Interval) Parameters() map[string]string {
 	if i.End.IsZero() {

@@ -80,6 +80,22 @@ func IsChange(a, b *api.Schedule) bool {
 	return a.Cron != b.Cron || a.Zone != b.Zone
 }
 
+// PastSchedules returns the records of the latest replaced schedules.
+func (t *Timeline) PastSchedules() (past []*record.PastSchedule) {
+	for _, e := range t.eras[:len(t.eras)-1] {
+		past = append(past, &record.PastSchedule{Cron: e.cron, Zone: e.zone, Until: e.until})
+	}
+	return past[max(0, len(past)-MaxPastSchedules):]
+}
+
+// RemovedAt returns since when there is no schedule, 0 if there is one.
+func (t *Timeline) RemovedAt() int64 {
+	if current := t.eras[len(t.eras)-1]; current.schedule == nil {
+		return current.after
+	}
+	return 0
+}
+
 func (t *Timeline) eraAt(at int64) int {
 	return sort.Search(len(t.eras)-1, func(i int) bool { return t.eras[i].until >= at })
 }
@@ -151,6 +167,17 @@ func (t *Timeline) Format(at int64) string {
 		layout = time.DateTime + " MST"
 	}
 	return time.Unix(at, 0).In(t.Zone(at)).Format(layout)
+}
+
+// Describe formats the time from one instant to another for people.
+func (t *Timeline) Describe(since, through int64) string {
+	return t.Format(since) + " to " + t.Format(through)
+}
+
+// DescribeRun says which date the run of an interval has.
+func (t *Timeline) DescribeRun(since, through int64) string {
+	return fmt.Sprintf("the run dated %s covers %s", dateOf(since, t.Zone(since)).Format(time.DateOnly),
+		t.Describe(since, through))
 }
 
 // BackfillCommand returns the command line that runs a workflow for the intervals in (since, through].

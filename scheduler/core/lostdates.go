@@ -1,0 +1,79 @@
+package core
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// lostDateWarnings names the dates that a workflow would lose if a spec, with its defaults, were deployed now. j may be
+// nil.
+func (s *state) lostDateWarnings(j *job, spec *api.Spec) []string {
+	if j == nil || j.timeline == nil || j.kind() != api.KindWorkflow {
+		return nil
+	}
+	old, now := j.target().class.spec.Schedule, max(j.rec.DecidedThrough, s.wall()/1000)
+	if !interval.IsChange(old, spec.Schedule) || !j.hasIntervals(old, now) {
+		return nil
+	}
+	past := j.pastSchedulesWith(old, now)
+	s.charge(len(past) * unitsPerInstant)
+	timeline, err := interval.NewTimeline(past, spec.Schedule, j.timeline)
+	if err != nil {
+		return nil // admission rejects the schedule
+	}
+	return timeline.ChangeWarnings(j.rec.Key)
+}
+
+// tiling is the intervals of a workflow, and which of them are complete.
+type tiling struct {
+	timeline *interval.Timeline
+	coverage *record.Coverage
+}
+
+// tilingFor returns the intervals from which a backfill selects, and warns about the lost dates that they leave out.
+func (fs *workflows) tilingFor(j *job, op Backfill) (t tiling, warnings []string, err *Error) {
+	t = tiling{j.cron, j.coverage}
+	fs.charge(len(j.rec.PastSchedules) * unitsPerInstant)
+	for _, loss := range j.cron.Losses(op.From, op.To) {
+		fs.charge(len(loss.Dates) * unitsPerInstant)
+		isOver := loss.Through <= fs.wall()/1000
+		switch {
+		case !op.Split:
+			warnings = append(warnings, loss.Warning(j.rec.Key))
+		case !isOver || j.coveringRun(loss.Through) != "":
+			return t, nil, conflict("%s, and has not ended yet: wait for it, and then split its interval",
+				j.cron.DescribeRun(loss.Since, loss.Through))
+		default:
+			t.coverage = proto.CloneOf(t.coverage)
+			t.timeline = t.timeline.Split(loss, t.coverage)
+		}
+	}
+	return t, warnings, nil
+}
+
+// recordSplit makes the result of tilingFor a workflow's intervals.
+func (fs *workflows) recordSplit(j *job, t tiling) {
+	if t.timeline == j.cron {
+		return
+	}
+	fs.editJob(j).PastSchedules = t.timeline.PastSchedules()
+	if err := fs.runs.setSchedule(j); err != nil {
+		panic(err) // they were parsed before
+	}
+	if t.coverage != nil {
+		j.coverage = t.coverage
+		fs.put(record.CoverageKey(j.rec.Key), t.coverage)
+	}
+}
+
+// coveredRangeWarnings says which run covers the range of a backfill, if no interval starts in it.
+func coveredRangeWarnings(timeline *interval.Timeline, op Backfill) []string {
+	end := timeline.Next(op.From - 1)
+	if end < op.To {
+		return nil
+	}
+	return []string{"no interval starts in that range: " + timeline.DescribeRun(timeline.Before(end), end)}
+}

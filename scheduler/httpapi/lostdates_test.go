@@ -1,0 +1,107 @@
+package httpapi_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+)
+
+const (
+	splitCommand = "perigee workflow backfill data/prod/daily " +
+		"--from 2027-01-13T00:00:00Z --to 2027-01-14T00:00:00Z --split"
+	lostDate = "no run of data/prod/daily gets the date 2027-01-13, because of a change of its schedule: " +
+		"the run dated 2027-01-12 covers 2027-01-12 23:59 UTC to 2027-01-14 00:00 UTC. " +
+		"Tasks that rely on PARAM_DATE miss that day; once that run has ended, `" + splitCommand + "` runs it"
+)
+
+// advanceClock lets time pass, in which the scheduler does what is due.
+func advanceClock(d time.Duration) {
+	time.Sleep(d)
+	bubble.Wait()
+}
+
+// beginLateSchedule returns a world whose workflow is due at 23:59 and had a run, and a spec that is due at midnight.
+func beginLateSchedule(t *testing.T) (w *world, early string) {
+	w = begin(t)
+	w.put(dailyJob, dailyWorkflow("59 23 * * *", "UTC", ""))
+	w.mustCLI("", "run", dailyJob)
+	w.endLoad(0)
+	advanceClock(time.Minute)
+	return w, dailyWorkflow("0 0 * * *", "UTC", "")
+}
+
+func TestLostDate_IsNamedAndCanBeRun(t *testing.T) { bubble.Run(t, testLostDate_IsNamedAndCanBeRun) }
+func testLostDate_IsNamedAndCanBeRun(t *testing.T) {
+	w, early := beginLateSchedule(t)
+	require.Contains(t, w.plan(dailyJob, early).Warnings, lostDate)
+	require.Contains(t, w.put(dailyJob, early).Warnings, lostDate)
+	split := strings.Fields(splitCommand)[1:]
+	requireStderr := func(want string, args ...string) {
+		t.Helper()
+		_, _, stderr := w.runCLI("", args...)
+		require.Contains(t, stderr, want)
+	}
+	requireStderr("has not ended yet", split...)
+	advanceClock(24 * time.Hour)
+	requireStderr("has not ended yet", split...)
+	require.Equal(t, "2027-01-12", w.endLoad(0)["date"])
+
+	requireStderr(lostDate, "workflow", "gaps", dailyJob)
+	requireStderr(lostDate, "workflow", "backfill", dailyJob, "--from", "2027-01-13", "--to", "2027-01-14")
+	requireStderr(lostDate, "workflow", "rerun", dailyJob+"/2027-01-13")
+	require.Contains(t, w.mustCLI("", append(split, "--plan")...), "2027-01-13 00:00 to 2027-01-14 00:00")
+	requireStderr(lostDate, "workflow", "gaps", dailyJob)
+
+	w.mustCLI("", split...)
+	require.Equal(t, map[string]string{
+		"date": "2027-01-13", "start": "2027-01-13T00:00:00Z", "end": "2027-01-14T00:00:00Z",
+	}, w.endLoad(1))
+	w = w.restart()
+	_, stdout, stderr := w.runCLI("", "workflow", "gaps", dailyJob)
+	require.Empty(t, stderr)
+	require.Contains(t, stdout, "No successful run covers 2027-01-13 00:00 to 2027-01-14 00:00")
+	w.mustCLI("", "workflow", "rerun", dailyJob+"/2027-01-12", "--task", "load", "--plan")
+	w.mustCLI("", "workflow", "rerun", dailyJob+"/2027-01-13")
+	require.Equal(t, "2027-01-13", w.endLoad(0)["date"])
+	require.Contains(t, w.mustCLI("", "workflow", "gaps", dailyJob), "has no gaps")
+}
+
+func TestLostDate_IsNamedByAGroupAndItsDeploy(t *testing.T) {
+	bubble.Run(t, testLostDate_IsNamedByAGroupAndItsDeploy)
+}
+func testLostDate_IsNamedByAGroupAndItsDeploy(t *testing.T) {
+	w, early := beginLateSchedule(t)
+	spec, err := api.ParseSpec([]byte(early))
+	require.NoError(t, err)
+	group, err := w.StartGroup(ctx, &api.DeployGroupRequest{Specs: []api.Spec{*spec}}, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, group.Warnings, lostDate)
+	require.Equal(t, lostDate, w.awaitDeployEnd(dailyJob, 2, api.DeploySucceeded).Reason)
+}
+
+func TestLostDate_IsNamedByARollback(t *testing.T) { bubble.Run(t, testLostDate_IsNamedByARollback) }
+func testLostDate_IsNamedByARollback(t *testing.T) {
+	w := begin(t)
+	w.put(dailyJob, dailyWorkflow("0 0 * * *", "UTC", ""))
+	require.Empty(t, w.put(dailyJob, dailyWorkflow("59 23 * * *", "UTC", "")).Warnings, "it had no run yet")
+	w.mustCLI("", "run", dailyJob)
+	written, err := w.Rollback(ctx, dailyJob, api.RollbackRequest{}, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, written.Warnings, lostDate)
+}
+
+func TestBackfill_NamesTheRunThatCoversItsRange(t *testing.T) {
+	bubble.Run(t, testBackfill_NamesTheRunThatCoversItsRange)
+}
+func testBackfill_NamesTheRunThatCoversItsRange(t *testing.T) {
+	w := begin(t)
+	w.put(dailyJob, dailyWorkflow("0 0 * * 5", "UTC", ""))
+	_, _, stderr := w.runCLI("", "workflow", "backfill", dailyJob, "--from", "2027-01-03", "--to", "2027-01-04")
+	require.Contains(t, stderr, "the run dated 2027-01-01 covers 2027-01-01 00:00 UTC to 2027-01-08 00:00 UTC")
+}
