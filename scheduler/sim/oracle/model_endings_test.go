@@ -52,13 +52,13 @@ func (m *model) applyTimeout(r *run) {
 		return
 	}
 	unfinished := filter(r.tasks, func(t *task) bool { return !hasEnded(t.state) })
-	isHandlerRunning := some(unfinished, func(t *task) bool { return t.isHandler() && t.state == running })
+	hasReadyHandler := some(unfinished, func(t *task) bool { return t.isHandler() && t.triggered })
 	switch {
 	case len(filter(unfinished, (*task).isTeardown)) == len(unfinished):
 		m.reachIf(len(unfinished) > 0, "timeout: only teardowns are left")
 	case !r.timedOut:
 		m.timeOut(r)
-	case some(unfinished, (*task).isTeardown) && !isHandlerRunning:
+	case some(unfinished, (*task).isTeardown) && !hasReadyHandler:
 		m.reach("timeout: the handlers wait for a teardown")
 		r.deadline = m.handlersDeadline(r)
 	default:
@@ -83,7 +83,7 @@ func (m *model) timeOut(r *run) {
 }
 
 func (t *task) ranPastTimeout() bool {
-	return some(t.openAtTimeout, func(i *item) bool { return !i.reportedLate })
+	return t.markedAfterTimeout || some(t.openAtTimeout, func(i *item) bool { return !i.reportedLate })
 }
 
 func (t *task) hasOverrun() bool { return t.cancelledByTimeout || t.ranPastTimeout() }

@@ -47,6 +47,7 @@ func (m *model) mark(r *run, name string, v values) bool {
 		return false
 	}
 	m.reach("mark: unfinished run")
+	t.markedAfterTimeout = t.ranPastTimeout()
 	t.cancelItems()
 	t.state, t.marked, t.values = succeeded, true, v
 	if !r.cancelled {

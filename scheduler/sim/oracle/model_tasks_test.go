@@ -64,6 +64,7 @@ type task struct {
 
 	openAtTimeout      []*item // if it was running then
 	cancelledByTimeout bool
+	markedAfterTimeout bool // while it counted as overrun
 
 	undone      bool // in an earlier run
 	undoneSetup bool // it was a setup then
