@@ -85,13 +85,15 @@ func (rn *runs) handleTaskEnd(t *task) {
 	if wasLaunched && rec.Parent.GetHasTeardowns() {
 		rec.Launched = true
 	}
+	// A user who cancels a run has dismissed its result. Nobody has for a replaced run, or for a task of a workflow.
+	isStoppedUnattended := rec.Cancel && (rec.Replaced || rec.Parent != nil)
 	switch {
 	case t.rec.State == taskFinished:
 		if rec.StaleValues {
 			rec.Values, rec.StaleValues = nil, false
 		}
 		rn.endRun(r, runSucceeded, t.successNote())
-	case rec.Cancel && t.rec.State == taskFailed: // before the stop, which only prevents retries
+	case isStoppedUnattended && t.rec.State == taskFailed: // before the stop, which only prevents retries
 		rec.Failures++
 		rn.endRun(r, runFailed, failureReason(rec, t))
 	case rec.Replaced && rec.Failures > 0 && !wasLaunched:
