@@ -119,9 +119,10 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 			failedTask = name
 		}
 	}
+	failedBeforeReplacement := w.Replaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
+	mustFail := w.TimedOut || failedBeforeReplacement || !w.Cancel && failedTask != ""
 	switch {
-	case (w.State == runCancelled) != (w.Cancel && !w.TimedOut),
-		(w.State == runFailed) != (w.TimedOut || !w.Cancel && failedTask != ""):
+	case (w.State == runCancelled) != (w.Cancel && !mustFail), (w.State == runFailed) != mustFail:
 		c.fail("a run ends as its tasks do: run %s of %s is %v (%s), cancelled: %v, and its bad task is %q",
 			w.Id, w.Job, w.State, w.Reason, w.Cancel, failedTask)
 	case w.TimedOut:

@@ -113,6 +113,14 @@ func (f *workflowRun) outcome(task string) outcome {
 	return outcomeSucceeded
 }
 
+// hasFailedByItself reports whether a task has a failed item or could not start, unless it was marked since.
+func (f *workflowRun) hasFailedByItself(task string) bool {
+	if s := f.override(task); s != nil {
+		return s.State == runFailed
+	}
+	return slices.ContainsFunc(f.children[task], func(r *record.Run) bool { return r.State == runFailed })
+}
+
 // expectedRuns returns the total number of child runs that a task needs.
 func (f *workflowRun) expectedRuns(task string) int {
 	return f.itemCount(task) - int(f.recorded(task).GetDetail().GetKept())
@@ -128,7 +136,9 @@ func (f *workflowRun) trigger(task string) outcome {
 		n[outcomes[need]]++
 	}
 	when := f.spec.Tasks[task].When
-	starts := len(needs) == 0 || when == api.WhenFailed && n[outcomeFailed] > 0
+	endedLate := func(need string) bool { return outcomes[need] != outcomeOpen && f.recorded(need).GetOverran() }
+	hasFailure := n[outcomeFailed] > 0 || slices.ContainsFunc(needs, endedLate)
+	starts := len(needs) == 0 || when == api.WhenFailed && hasFailure
 	if !starts && n[outcomeOpen] > 0 ||
 		slices.ContainsFunc(f.sources(task), func(source string) bool { return outcomes[source] == outcomeOpen }) {
 		return outcomeOpen
