@@ -2,6 +2,8 @@ package api
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"strings"
 )
 
@@ -21,7 +23,9 @@ func (c *WorkflowContext) variables() map[string]string {
 		return nil
 	}
 	// Resources are named after the run, and a rerun has to find them again.
-	env := map[string]string{"PERIGEE_WORKFLOW": c.Job, "PERIGEE_WORKFLOW_RUN": cmp.Or(c.FirstRun, c.Run)}
+	run := cmp.Or(c.FirstRun, c.Run)
+	env := map[string]string{"PERIGEE_WORKFLOW": c.Job, "PERIGEE_WORKFLOW_RUN": run,
+		"PERIGEE_WORKFLOW_UID": runUID(c.Job, run)}
 	if c.FirstRun != "" {
 		env["PERIGEE_WORKFLOW_RERUN"] = c.Run
 	}
@@ -30,4 +34,14 @@ func (c *WorkflowContext) variables() map[string]string {
 		env["PERIGEE_FAILED_TASKS"] = strings.Join(c.FailedTasks, " ")
 	}
 	return env
+}
+
+// uidDigestBytes is how much of the digest of a workflow's name is in the UIDs of its runs.
+const uidDigestBytes = 5
+
+// runUID returns a name for the resources of a run. Its ID alone is not enough: the scheduled runs of two workflows
+// with the same schedule have the same IDs. Most systems accept lower-case letters, digits and hyphens in names.
+func runUID(job, run string) string {
+	digest := sha256.Sum256([]byte(job))
+	return strings.ToLower(run) + "-" + hex.EncodeToString(digest[:uidDigestBytes])
 }

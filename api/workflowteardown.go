@@ -14,6 +14,14 @@ const maxTeardowns = 100
 // IsTeardown reports whether the task undoes other tasks. t may be nil.
 func (t *WorkflowTask) IsTeardown() bool { return t != nil && len(t.Undoes) > 0 }
 
+// TakesValuesOf reports whether a parameter or the items of the task come from another task.
+func (t *WorkflowTask) TakesValuesOf(task string) bool {
+	return slices.ContainsFunc(t.sources(), func(from string) bool {
+		source, _ := SplitSource(from)
+		return source == task
+	})
+}
+
 // Teardowns returns the names of a workflow's teardowns, sorted.
 func (s *Spec) Teardowns() (names []string) {
 	for name, t := range s.Tasks {

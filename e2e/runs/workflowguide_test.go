@@ -54,7 +54,8 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 	require.Contains(t, w.Must("workflow", "show", run), "state       succeeded")
 	require.Equal(t, "succeeded", w.FinishedRun(sales).State)
 	require.Equal(t, "published [\"42\",\"42\",\"42\"]\n", w.Must("logs", run+"/publish"))
-	require.Equal(t, "dropped staging-"+r.ID+"\n", w.Must("logs", run+"/drop"), "a rerun has the first run's names")
+	require.Regexp(t, `^dropped staging-`+strings.ToLower(r.ID)+`-\w{10}\n`, w.Must("logs", run+"/drop"),
+		"a rerun has the first run's names")
 	require.Equal(t, "succeeded", w.FinishedRun(report).State)
 	require.Equal(t, "send │ sent the report for 2026-01-05\n", w.Must("logs", report+"/2026-01-05"))
 }
@@ -83,7 +84,7 @@ func TestWorkflowGuide_CleansUp(t *testing.T) {
 	export := w.JobName("export")
 	w.DeployText(e2e.GuideFile(t, "export.yaml"))
 	logs := w.Must("run", export, "--logs")
-	replica := "replica-" + w.FinishedRun(export).ID
+	replica := "replica-" + strings.ToLower(w.FinishedRun(export).ID) + `-\w{10}`
 	require.Regexp(t, `(?s)created `+replica+`\n.*exported from `+replica+`.*dropped `+replica+`, outcome succeeded\n`, logs)
 }
 
