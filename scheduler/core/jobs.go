@@ -94,6 +94,7 @@ func (js *jobs) pauseJob(j *job, op PauseJob, actor string) (Result, *Error) {
 		js.setTimed(j, &record.Timed{Action: timedPause, Until: op.Until, By: actor})
 	}
 	js.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: op.Reason, Actor: actor})
+	result.Warnings = j.pausedTeardownWarnings()
 	return result, nil
 }
 

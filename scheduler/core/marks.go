@@ -16,9 +16,8 @@ const markWindow = 10 * 60_000
 // markTask marks a task of an unfinished run as succeeded, so that downstream tasks can start.
 func (fs *workflows) markTask(j *job, op MarkTask, actor string) (Result, *Error) {
 	w := fs.runs.findRun(j.rec.Key, op.Run)
-	isTarget := func(t *record.FailedTeardown) bool { return t.Run == op.Run && t.Task == op.Task }
 	switch {
-	case w == nil && fs.dropFailedTeardowns(j, isTarget): // of a run that cannot be continued
+	case w == nil && fs.dropFailedTeardowns(j, op.isOf): // of a run that cannot be continued
 		return Result{Job: j.rec.Key, Revision: j.rec.Revision, Runs: []string{op.Run}, Changed: true}, nil
 	case w == nil:
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no unfinished run %s", j.rec.Key, op.Run)}

@@ -38,7 +38,7 @@ const (
 func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write, []*record.Event, error) {
 	b := restoreWriter{restore: l, oneOffs: map[string]bool{}}
 	var tasks []*record.Task
-	runs := map[string]*record.Run{}
+	runs, deploys := map[string]*record.Run{}, map[string]*record.Deploy{}
 	for key, m := range records {
 		switch m := m.(type) {
 		case *record.Cluster:
@@ -67,6 +67,8 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 			if m.State == taskPending {
 				tasks = append(tasks, m)
 			}
+		case *record.Deploy:
+			deploys[key] = m
 		case *record.Run:
 			if m.State == runActive {
 				runs[key] = m
@@ -83,6 +85,7 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 	for _, t := range tasks {
 		b.renameTask(t, runs)
 	}
+	b.cancelWorkflows(runs, deploys)
 	return b.writes, b.events, nil
 }
 

@@ -176,7 +176,7 @@ func (op CancelRun) apply(rq *requests) (Result, *Error) {
 func (rn *runs) cancelOnRequest(r *run, skipTeardowns bool) (Result, *Error) {
 	if p := r.rec.Parent; r.isProtected() && !skipTeardowns {
 		return Result{}, conflict("run %s is the teardown %s of %s, and stopping it may leave resources behind: "+
-			"add --skip-teardowns to stop it anyway", r.rec.Id, p.Task, p.Job)
+			"`perigee workflow cancel %[3]s/%[4]s --skip-teardowns` stops it anyway", r.rec.Id, p.Task, p.Job, p.Run)
 	}
 	if skipTeardowns && r.workflow != nil {
 		rn.editRun(r).SkipTeardowns = true

@@ -87,6 +87,7 @@ func (rn *runs) handleTaskEnd(t *task) {
 	}
 	// A user who cancels a run has dismissed its result. Nobody has for a replaced run, or for a task of a workflow.
 	isStoppedUnattended := rec.Cancel && (rec.Replaced || rec.Parent != nil)
+	isReplaced := rec.Cancel && (rec.Replaced || r.parent != nil && r.parent.rec.Replaced)
 	switch {
 	case t.rec.State == taskFinished:
 		if rec.StaleValues {
@@ -96,7 +97,7 @@ func (rn *runs) handleTaskEnd(t *task) {
 	case isStoppedUnattended && t.rec.State == taskFailed: // before the stop, which only prevents retries
 		rec.Failures++
 		rn.endRun(r, runFailed, failureReason(rec, t))
-	case rec.Replaced && rec.Failures > 0 && !wasLaunched:
+	case isReplaced && rec.Failures > 0 && !wasLaunched:
 		rn.endRun(r, runFailed, "its last attempt failed, and before the retry it was "+rec.Reason)
 	case rec.Cancel:
 		rn.endRun(r, runCancelled, rec.Reason)
@@ -292,6 +293,9 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	}
 	replaced, err := rn.checkReruns(j, op.Runs)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := rn.rejectTeardownJob(j); err != nil {
 		return Result{}, err
 	}
 	requested := op.Runs

@@ -33,7 +33,7 @@ const (
 
 	// Maximum encoding overhead of a map entry, a resolved task, an outcome, its detail and an item.
 	entryOverhead    = 12
-	resolvedOverhead = 20
+	resolvedOverhead = 28
 	outcomeOverhead  = 11
 	detailOverhead   = 56
 	itemOverhead     = 10

@@ -30,8 +30,12 @@ const (
 
 // inScope reports whether r is in the scope of a cancellation, regardless of when it was created.
 func inScope(c *record.Cancellation, r *run) bool {
-	return c.Scope == cancelEvery || c.Scope == cancelSchedule && r.rec.MaxParallel == 0 ||
-		c.Scope == cancelGroup && r.rec.Group == c.Group && !r.isProtected()
+	if r.isProtected() {
+		return false
+	}
+	isReplaceable := r.rec.MaxParallel == 0 && !r.rec.TeardownsOnly
+	return c.Scope == cancelEvery || c.Scope == cancelSchedule && isReplaceable ||
+		c.Scope == cancelGroup && r.rec.Group == c.Group
 }
 
 // cancellation returns the cancellation in progress that applies to a run, nil if there is none. Runs created after it

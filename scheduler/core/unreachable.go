@@ -49,6 +49,9 @@ func (ts *tasks) expireUnreachable(t *task) {
 
 // declareLost ends an unreachable task.
 func (ts *tasks) declareLost(t *task) {
+	if t.run != nil && t.run.rec.Parent.GetHasTeardowns() {
+		ts.editRun(t.run).Abandoned = true
+	}
 	message := "unreachable for " + formatMillis(ts.now-t.rec.StateAt) + "; it will be killed if it returns"
 	ts.end(t, taskLost, message+t.markUnreported(), t.rec.Reason)
 }

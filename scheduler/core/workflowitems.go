@@ -22,7 +22,7 @@ func (fs *workflows) startChild(w *run, s *workflowTask) error {
 	key := w.workflow.graph.Spec.JobOf(s.name)
 	j := fs.jobByKey[key]
 	switch {
-	case j == nil || j.rec.Removing:
+	case j == nil, j.rec.Removing && !s.node.IsTeardown(): // a removal waits for the runs that use the job
 		return fmt.Errorf("there is no job %s any more", key)
 	case j.kind() != api.KindBatch:
 		return fmt.Errorf("%s is a %s job now, and a task runs only batch jobs", key, j.kind())

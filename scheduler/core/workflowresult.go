@@ -22,7 +22,10 @@ func (f *workflowRun) tally() (tally *flow.Tally, failed []string) {
 		}
 		state := s.expectedState(f.run)
 		tally.Add(state, s.overran)
-		if wasTooSlow := s.overran && s.readyAt != 0; state == flow.Failed || wasTooSlow {
+		overranEarlier := f.run.rec.TeardownsOnly && s.resolved.GetOverran()
+		tally.OverranEarlier = tally.OverranEarlier || overranEarlier
+		wasTooSlow := overranEarlier || s.overran && s.readyAt != 0
+		if state == flow.Failed || wasTooSlow {
 			failed = append(failed, s.name)
 		}
 	}
@@ -98,7 +101,7 @@ func (f *workflowRun) describe(result flow.Result) (record.RunState, string) {
 		const stays = "this rerun was only for teardowns, so the cancelled tasks stay cancelled"
 		return runCancelled, cmp.Or(rec.Reason, stays) + f.teardownNote()
 	case flow.RunFailed:
-		return runFailed, f.failureReason()
+		return runFailed, cmp.Or(f.failureReason(), rec.Reason)
 	default:
 		return runSucceeded, ""
 	}

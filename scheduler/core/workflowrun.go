@@ -14,9 +14,10 @@ type workflowRun struct {
 	tasks   []*workflowTask    // by node index; nil for tasks not yet reached
 	sources flow.Sources
 	skips   flow.Skips
-	items   int    // of all tasks that have started
-	ended   []*run // child runs that have ended since it last advanced
-	held    []*run // child runs that retention drops once it has ended
+	views   flow.TeardownViews // of the current advance
+	items   int                // of all tasks that have started
+	ended   []*run             // child runs that have ended since it last advanced
+	held    []*run             // child runs that retention drops once it has ended
 
 	advances      int    // how often it has been advanced
 	woken         bool   // it is in state.wokenRuns, or in the backlog
@@ -61,7 +62,8 @@ type workflowTask struct {
 func newWorkflowRun(l *ledger, w *run) *workflowRun {
 	cl := w.class()
 	g := cl.tasksGraph()
-	f := &workflowRun{run: w, graph: g, tasks: make([]*workflowTask, len(g.Nodes)), skips: flow.Skips{}}
+	f := &workflowRun{run: w, graph: g, tasks: make([]*workflowTask, len(g.Nodes)), skips: flow.Skips{},
+		views: flow.TeardownViews{}}
 	f.sources = flow.Sources{Parameters: w.binding().all(), Task: func(name string) (*flow.Output, flow.State) {
 		n := g.Node(name)
 		return f.output(n), f.state(n)
@@ -178,10 +180,11 @@ func (f *workflowRun) decide(n *flow.Node) flow.Decision {
 		case s.active > 0: // also if it was marked: it may write until it has stopped
 			return flow.Decision{State: flow.Running}
 		default:
+			mayHaveRun := s.launched || f.run.rec.Restored
 			return flow.Decision{State: s.state, Reason: s.reason, Overran: s.overran,
-				NeedsTeardown: s.launched || flow.NeedsTeardown(s.resolved)}
+				NeedsTeardown: mayHaveRun || flow.NeedsTeardown(s.resolved)}
 		}
-	}, f.skips)
+	}, f.skips, f.views)
 }
 
 // recordChild adds the outcome and values of an ended child run to its task.

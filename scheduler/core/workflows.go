@@ -88,6 +88,7 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 	}
 	fs.charge((len(f.tasks) + f.graph.Edges) / visitsPerUnit)
 	f.cancelled, f.starvedReason, allEnded = w.rec.Cancel, "", true
+	clear(f.views)
 	for i, n := range f.graph.Nodes {
 		if f.tasks[i] == nil && (f.state(n).Ended() || f.decide(n).State == flow.Waiting) {
 			allEnded = allEnded && f.state(n).Ended()

@@ -19,6 +19,21 @@ func (r *run) isPausing(n *flow.Node) bool {
 	return r.job.rec.Paused && !(n.IsTeardown() && isEnding)
 }
 
+// pausedTeardownWarnings names the teardowns of active runs that the pause of a workflow holds back.
+func (j *job) pausedTeardownWarnings() []string {
+	var names []string
+	for _, w := range j.runs.begun.runs {
+		isHeld := func(n *flow.Node) bool { return n.IsTeardown() && w.isPausing(n) }
+		names = append(names, w.workflow.unfinished(isHeld)...)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return []string{"active runs keep their resources, since the pause also holds " +
+		listTasks("teardown", slices.Compact(names)) + ": to clean up now, cancel those runs"}
+}
+
 // isProtected reports whether this is a teardown's child run, which only SkipTeardowns may cancel.
 func (r *run) isProtected() bool { return r.rec.Parent.GetIsTeardown() && !r.rec.Cancel }
 
@@ -78,6 +93,16 @@ func (fs *workflows) checkSetups(w *run, n *flow.Node) error {
 	return f.undone.CheckStart(n, f.state)
 }
 
+// rejectTeardownJob rejects a user's run of a teardown's task job. It would not know which resources to remove.
+func (s *state) rejectTeardownJob(j *job) *Error {
+	owner := s.jobByKey[j.rec.Workflow]
+	if owner == nil || !owner.target().class.spec.Tasks[j.taskName()].IsTeardown() {
+		return nil
+	}
+	return conflict("%s is a teardown, which runs only as part of its workflow: "+
+		"`perigee workflow rerun %s/RUN --task %s` repeats it", j.rec.Key, owner.rec.Key, j.taskName())
+}
+
 // checkTeardownMark rejects a mark in an unfinished run that would prevent a teardown, or change its input.
 func checkTeardownMark(w *run, n *flow.Node) *Error {
 	f := w.workflow
@@ -102,20 +127,40 @@ func (fs *workflows) handleTeardownEnd(w *run, s *workflowTask) {
 	if w.rec.TimedOut {
 		fs.editRun(w).TimedOutAt = fs.now // its downstream handlers get their full time
 	}
-	if s.state != flow.Succeeded && s.state != flow.Failed {
+	isDismissed := s.state == flow.Cancelled && w.rec.SkipTeardowns
+	if s.state == flow.Skipped || isDismissed {
 		return
 	}
 	firstRun := firstRunOf(w.rec)
 	fs.dropFailedTeardowns(w.job, func(t *record.FailedTeardown) bool {
 		return t.FirstRun == firstRun && t.Task == s.name
 	})
-	if s.state == flow.Succeeded {
+	reason := w.workflow.teardownProblem(s)
+	if reason == "" {
 		return
 	}
 	results := fs.editResults(w.job)
 	failures := append(results.FailedTeardowns, &record.FailedTeardown{FirstRun: firstRun, Run: w.rec.Id,
-		Task: s.name, Reason: clip(s.failureReason(), maxFailureReason), FailedAt: fs.now})
+		Task: s.name, Reason: clip(reason, maxFailureReason), FailedAt: fs.now})
 	results.FailedTeardowns = failures[max(len(failures)-maxFailedTeardowns, 0):]
+}
+
+// teardownProblem says why resources may remain after a teardown has ended, or returns "".
+func (f *workflowRun) teardownProblem(teardown *workflowTask) string {
+	if teardown.state != flow.Succeeded {
+		return teardown.failureReason()
+	}
+	if teardown.isInherited() { // a user has removed them
+		return ""
+	}
+	isAbandoned := func(r *run) bool { return r.rec.Abandoned }
+	for _, n := range teardown.node.Setups {
+		if setup := f.tasks[n.Index]; setup != nil && slices.ContainsFunc(setup.runs, isAbandoned) {
+			return fmt.Sprintf("%s ran while %s may still have been running on an unreachable agent: "+
+				"once that agent is back or shut down, retry the teardown or mark it", teardown.name, setup.name)
+		}
+	}
+	return ""
 }
 
 // dropFailedTeardowns resolves the failed teardowns of a workflow that match, and reports whether there were any.
@@ -139,7 +184,7 @@ func (f *workflowRun) teardownNote() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; resources may remain, since %s did not succeed", listTasks("teardown", names))
+	return fmt.Sprintf("; %s did not succeed in this run", listTasks("teardown", names))
 }
 
 // cancelWarnings says which cleanups the cancellation of a run leaves out, and which it waits for.

@@ -104,10 +104,16 @@ func (s runHandlers) taskJobWarnings(v *engine.View, op core.StartRuns) []string
 		}
 		return core.JoinWarnings(warnings)
 	}
+	var warnings []string
 	if t := p.Spec.Tasks[strings.TrimPrefix(job, api.PartKey(owner, ""))]; t != nil && t.Pool != "" {
-		return []string{"this run takes no slot of the pool " + t.Pool + ": only runs of the workflow " + owner + " do"}
+		warnings = append(warnings,
+			"this run takes no slot of the pool "+t.Pool+": only runs of the workflow "+owner+" do")
 	}
-	return nil
+	if len(p.Spec.Teardowns()) > 0 {
+		warnings = append(warnings, "this run is not part of a run of the workflow "+owner+
+			", so no teardown follows it, and the variables PERIGEE_WORKFLOW_* are not set")
+	}
+	return warnings
 }
 
 // beforeVersion names the version of update.before that a deploy of its task job has. 0 stands for the newest.

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
 const replicaJob = "data/prod/replica"
@@ -103,5 +104,91 @@ func TestTeardown_IsSuggestedByPlan(t *testing.T) {
 		require.Contains(t, w.plan(replicaJob, tasks+`}}`).Warnings, "clean: a task with `when: ended` does not run "+
 			"after a cancel. If it cleans up, make it a teardown: replace `when` with `undoes: [TASK]`")
 		require.Empty(t, w.plan(replicaJob, tasks+`, "drop": {"undoes": ["create"], `+work+`}}}`).Warnings)
+		require.Contains(t, w.plan(replicaJob, `{"kind": "workflow", "tasks": {"create": {"retries": 1, `+work+`},
+			"drop": {"undoes": ["create"], "parameters": {"id": {"from": "create.id"}}, `+work+`}}}`).Warnings[0],
+			"drop: if create is retried, this teardown gets the values of only one attempt")
+	})
+}
+
+func TestTeardown_RunsOnlyInItsWorkflow(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginWithTeardown(t)
+		w.put("data/prod/drop", batch)
+		w.put("data/prod/shared", `{"kind": "workflow", "tasks": {"create": {`+work+`},
+			"drop": {"undoes": ["create"], "run": "data/prod/drop"}}}`)
+		_, _, stderr := w.runCLI("", "run", replicaJob+"--drop")
+		require.Contains(t, stderr, "`perigee workflow rerun "+replicaJob+"/RUN --task drop` repeats it")
+		_, _, stderr = w.runCLI("", "run", replicaJob+"--create")
+		require.Contains(t, stderr, "no teardown follows it")
+
+		w.mustCLI("", "run", "data/prod/shared")
+		w.end(w.awaitRunning("data/prod/shared--create", 1)[0].ID, 0)
+		drop := w.awaitRunning("data/prod/drop", 1)[0]
+		w.end(drop.ID, 0)
+		_, _, stderr = w.runCLI("", "rerun", "data/prod/drop/"+drop.Run)
+		require.Contains(t, stderr, "is a teardown, which runs only as part of its workflow")
+	})
+}
+
+func TestTeardown_ThatIsStoppedAloneNeedsAttention(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginWithTeardown(t)
+		w.startReplicaRun()
+		w.endReplicaTask("create", 0)
+		drop := w.awaitRunning(replicaJob+"--drop", 1)[0]
+		w.mustCLI("", "cancel", drop.Job+"/"+drop.Run, "--skip-teardowns")
+		w.deliver(w.mesos.update(drop.ID, core.MesosKilled, nil))
+		require.Equal(t, api.AttentionTeardownFailed, w.attention(replicaJob)[0].Reason)
+	})
+}
+
+func TestTeardown_IsNamedByAPause(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginWithTeardown(t)
+		w.startReplicaRun()
+		_, _, stderr := w.runCLI("", "pause", replicaJob)
+		require.Contains(t, stderr, "the pause also holds the teardown drop")
+	})
+}
+
+func TestRerun_WarnsOfAHandlerInAnyEarlierRun(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.features()
+		w.put(replicaJob, `{"kind": "workflow", "tasks": {"create": {`+work+`},
+			"export": {"needs": ["create"], `+work+`}, "clean": {"needs": ["export"], "when": "ended", `+work+`}}}`)
+		run := replicaJob + "/" + w.startReplicaRun()
+		w.endReplicaTask("create", 0)
+		w.endReplicaTask("export", 1)
+		w.endReplicaTask("clean", 0)
+		_, _, stderr := w.runCLI("", "workflow", "rerun", run)
+		require.Contains(t, stderr, "clean ran after create")
+
+		export := w.awaitRunning(replicaJob+"--export", 1)[0]
+		w.mustCLI("", "cancel", replicaJob+"/"+w.engine.View().Run(export.Job, export.Run).Parent.Run)
+		w.deliver(w.mesos.update(export.ID, core.MesosKilled, nil))
+		_, _, stderr = w.runCLI("", "workflow", "rerun", run)
+		require.Contains(t, stderr, "in an earlier run, a handler ran after create")
+	})
+}
+
+// The setup may create its resource after the teardown has found nothing to remove.
+func TestTeardown_AfterASetupOnAnUnreachableAgentNeedsAttention(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginWithTeardown(t)
+		run := replicaJob + "/" + w.startReplicaRun()
+		create := w.awaitRunning(replicaJob+"--create", 1)[0].ID
+		unreachable := w.mesos.update(create, core.MesosUnreachable, nil)
+		unreachable.UUID, unreachable.Source = nil, core.SourceMaster
+		w.deliver(unreachable)
+		bubble.Advance(time.Hour)
+		w.deliver(unreachable) // the response to a reconciliation
+		require.Equal(t, "lost", read[api.Task](w, "/v1/tasks/"+create).State)
+		w.endReplicaTask("create", 0)
+		w.endReplicaTask("drop", 0)
+		require.Contains(t, w.attention(replicaJob)[0].Message,
+			"drop ran while create may still have been running on an unreachable agent")
+		w.mustCLI("", "workflow", "mark", run, "drop")
+		require.Empty(t, w.attention(replicaJob))
 	})
 }

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -129,7 +131,10 @@ func (s workflowHandlers) succeed(
 	if n := len(flow.Values(b.Values).Text()); n > api.MaxValues {
 		return nil, invalidInput("body.values", n, "are %d bytes as JSON: at most %d are allowed", n, api.MaxValues)
 	}
-	if run := s.strandedTeardown(ctx, in); run != "" {
+	switch run, err := s.strandedTeardown(ctx, in); {
+	case err != nil:
+		return nil, err
+	case run != "":
 		return s.executeJobWrite(ctx, core.MarkTask{Job: in.key(), Run: run, Task: in.Task})
 	}
 	var tried *record.Run
@@ -155,28 +160,30 @@ func (s workflowHandlers) succeed(
 	}
 }
 
-// strandedTeardown returns the run in which the requested task failed as a teardown, if no rerun can record its mark:
-// that run is superseded or too old, or the teardown or its workflow was removed. The mark then only resolves the
-// problem.
-func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput) (run string) {
+// strandedTeardown returns the run in which the requested task failed as a teardown, if no rerun can record its mark;
+// see rerun.Workflow.CanMarkTeardown. The mark then only resolves the problem.
+func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput) (run string, err error) {
 	reader := s.newChainReader(s.Scheduler.View(), in.key())
-	for _, t := range reader.v.Job(in.key()).GetResults().GetFailedTeardowns() {
+	job := reader.v.Job(in.key())
+	for _, t := range job.GetResults().GetFailedTeardowns() {
 		if t.Task == in.Task && (t.Run == in.Run || t.FirstRun == in.Run) {
 			run = t.Run
 		}
 	}
-	if run == "" || reader.v.Job(in.key()).Removing {
-		return run
+	if run == "" || job.Removing {
+		return run, nil
 	}
+	var request rerun.Workflow
 	w, err := reader.latest(ctx, run)
-	if err != nil {
-		return run
+	if err == nil {
+		request, err = reader.loadRerun(ctx, w, 0)
 	}
-	request, err := reader.loadRerun(ctx, w, 0)
-	if err != nil || !request.CanRetryTeardown(in.Task) {
-		return run
+	var p *problem
+	isExpired := errors.As(err, &p) && p.Status == http.StatusNotFound
+	if isExpired || err == nil && !request.CanMarkTeardown(in.Task) {
+		return run, nil
 	}
-	return ""
+	return "", err
 }
 
 // mark makes one attempt to mark a task as succeeded: in place if w is still running, and otherwise by starting a

@@ -87,6 +87,9 @@ func (s *common) childPendingReason(ctx context.Context, v *engine.View, t *flow
 		if task.GetState() != record.TaskState_TASK_STATE_PENDING {
 			continue
 		}
+		if v.Job(r.Job).GetPaused() {
+			return "waits until " + r.Job + " is resumed"
+		}
 		if at := millis(task.NotBefore); at.After(time.Now()) {
 			return fmt.Sprintf("attempt %d starts at %s", task.Attempt, at.Format("2006-01-02 15:04:05 UTC"))
 		}

@@ -56,7 +56,8 @@ func (r *Run) Copy() *Run {
 		CountsFor: r.CountsFor, Blocked: r.Blocked,
 		Stayed: r.Stayed, AwaitsSlot: r.AwaitsSlot, CopyPause: r.CopyPause,
 		FirstRun: r.FirstRun, SkipTeardowns: r.SkipTeardowns, Replaced: r.Replaced, Launched: r.Launched,
-		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime, TeardownsOnly: r.TeardownsOnly,
+		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime, TeardownsOnly: r.TeardownsOnly, Restored: r.Restored,
+		Abandoned: r.Abandoned,
 	}
 	c.unknownFields = r.unknownFields
 	return c

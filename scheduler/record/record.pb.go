@@ -3623,6 +3623,8 @@ type Run struct {
 	Launched         bool            `protobuf:"varint,198,opt,name=launched,proto3" json:"launched,omitempty"`             // for a child run in a workflow with teardowns: one of its ended tasks had reached an agent
 	StaleValues      bool            `protobuf:"varint,199,opt,name=stale_values,proto3" json:"stale_values,omitempty"`     // values are from an earlier attempt, and only for teardowns
 	EndedInTime      bool            `protobuf:"varint,200,opt,name=ended_in_time,proto3" json:"ended_in_time,omitempty"`   // a child run ended before its workflow's timeout, but reported that later
+	Restored         bool            `protobuf:"varint,202,opt,name=restored,proto3" json:"restored,omitempty"`             // a restore has cancelled it, since its setups or teardowns may have run after the backup
+	Abandoned        bool            `protobuf:"varint,203,opt,name=abandoned,proto3" json:"abandoned,omitempty"`           // for a child run in a workflow with teardowns: a task was given up, and may still be running
 	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"`        // a child run gave up its pool slot for a backoff, and has yet to get one again
 	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`          // of a workflow or update.before; unset unless a task was slow to copy its artifacts
 	unknownFields    protoimpl.UnknownFields
@@ -3998,6 +4000,20 @@ func (x *Run) GetStaleValues() bool {
 func (x *Run) GetEndedInTime() bool {
 	if x != nil {
 		return x.EndedInTime
+	}
+	return false
+}
+
+func (x *Run) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *Run) GetAbandoned() bool {
+	if x != nil {
+		return x.Abandoned
 	}
 	return false
 }
@@ -4579,14 +4595,16 @@ type ResolvedTask struct {
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	State         RunState               `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`             // JSON of its output values
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                     // who has marked it
-	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                   // the run in which it ended
-	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"`        // a mapped task without items: each of its values is an empty list
-	Undone        bool                   `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`            // a teardown has run since the task ended or was marked
-	WasSetup      bool                   `protobuf:"varint,11,opt,name=was_setup,proto3" json:"was_setup,omitempty"`     // it was a setup when it was undone, whatever is deployed later
-	Outstanding   bool                   `protobuf:"varint,10,opt,name=outstanding,proto3" json:"outstanding,omitempty"` // a teardown that must run, since it did not succeed in an earlier run; state is unspecified
-	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                 // if the task still has to run its other items, state is unspecified
+	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`                   // JSON of its output values
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                           // who has marked it
+	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                         // the run in which it ended
+	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"`              // a mapped task without items: each of its values is an empty list
+	Undone        bool                   `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`                  // a teardown has run since the task ended or was marked
+	BeforeHandler bool                   `protobuf:"varint,12,opt,name=before_handler,proto3" json:"before_handler,omitempty"` // a downstream handler has run since the task or its kept items ended
+	Overran       bool                   `protobuf:"varint,13,opt,name=overran,proto3" json:"overran,omitempty"`               // in a rerun of only teardowns: it was running at the timeout of the run that this one continues
+	WasSetup      bool                   `protobuf:"varint,11,opt,name=was_setup,proto3" json:"was_setup,omitempty"`           // it was a setup when it was undone, whatever is deployed later
+	Outstanding   bool                   `protobuf:"varint,10,opt,name=outstanding,proto3" json:"outstanding,omitempty"`       // a teardown that must run, since it did not succeed in an earlier run; state is unspecified
+	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                       // if the task still has to run its other items, state is unspecified
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4673,6 +4691,20 @@ func (x *ResolvedTask) GetNoItems() bool {
 func (x *ResolvedTask) GetUndone() bool {
 	if x != nil {
 		return x.Undone
+	}
+	return false
+}
+
+func (x *ResolvedTask) GetBeforeHandler() bool {
+	if x != nil {
+		return x.BeforeHandler
+	}
+	return false
+}
+
+func (x *ResolvedTask) GetOverran() bool {
+	if x != nil {
+		return x.Overran
 	}
 	return false
 }
@@ -6710,7 +6742,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\x90\x0e\n" +
+	"signatures\"\xcc\x0e\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -6770,7 +6802,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\breplaced\x18\xc5\x01 \x01(\bR\breplaced\x12\x1b\n" +
 	"\blaunched\x18\xc6\x01 \x01(\bR\blaunched\x12#\n" +
 	"\fstale_values\x18\xc7\x01 \x01(\bR\fstale_values\x12%\n" +
-	"\rended_in_time\x18\xc8\x01 \x01(\bR\rended_in_time\x12 \n" +
+	"\rended_in_time\x18\xc8\x01 \x01(\bR\rended_in_time\x12\x1b\n" +
+	"\brestored\x18\xca\x01 \x01(\bR\brestored\x12\x1d\n" +
+	"\tabandoned\x18\xcb\x01 \x01(\bR\tabandoned\x12 \n" +
 	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x12=\n" +
 	"\n" +
 	"copy_pause\x18\xbe\x01 \x01(\v2\x1c.perigee.record.v1.CopyPauseR\n" +
@@ -6833,7 +6867,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vis_teardown\x18\b \x01(\bR\vis_teardown\x12\x18\n" +
 	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\"\n" +
 	"\ffailed_tasks\x18\n" +
-	" \x03(\tR\ffailed_tasks\"\xcd\x02\n" +
+	" \x03(\tR\ffailed_tasks\"\x8f\x03\n" +
 	"\fResolvedTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
@@ -6842,7 +6876,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
 	"\x03run\x18\x06 \x01(\tR\x03run\x12\x1a\n" +
 	"\bno_items\x18\a \x01(\bR\bno_items\x12\x16\n" +
-	"\x06undone\x18\t \x01(\bR\x06undone\x12\x1c\n" +
+	"\x06undone\x18\t \x01(\bR\x06undone\x12&\n" +
+	"\x0ebefore_handler\x18\f \x01(\bR\x0ebefore_handler\x12\x18\n" +
+	"\aoverran\x18\r \x01(\bR\aoverran\x12\x1c\n" +
 	"\twas_setup\x18\v \x01(\bR\twas_setup\x12 \n" +
 	"\voutstanding\x18\n" +
 	" \x01(\bR\voutstanding\x120\n" +

@@ -84,11 +84,11 @@ func (s Skips) AddResolved(n *Node, resolved *record.ResolvedTask) {
 }
 
 // Decide applies the trigger rules to a waiting task: it is Running, Skipped, UpstreamFailed, or still Waiting.
-func Decide(n *Node, stateOf func(*Node) Decision, skips Skips) Decision {
+func Decide(n *Node, stateOf func(*Node) Decision, skips Skips, views TeardownViews) Decision {
 	if n.IsTeardown() {
 		return decideTeardown(n, stateOf)
 	}
-	upstream := func(need *Node) Decision { return seenDownstream(need, stateOf) }
+	upstream := func(need *Node) Decision { return views.of(need, stateOf) }
 	when := n.Task.When
 	var failure *Node
 	unfinished, succeeded := false, false
@@ -154,11 +154,12 @@ func (g *Graph) Preview(resolved []*record.ResolvedTask) (run, skipped []*Node) 
 		}
 	}
 	stateOf := func(n *Node) Decision { return decisions[n.Index] }
+	views := TeardownViews{}
 	for i, n := range g.Nodes {
 		if decisions[i].State.Ended() {
 			continue
 		}
-		switch decisions[i] = Decide(n, stateOf, skips); decisions[i].State {
+		switch decisions[i] = Decide(n, stateOf, skips, views); decisions[i].State {
 		case Running:
 			decisions[i] = Decision{State: Succeeded, NeedsTeardown: true}
 			run = append(run, n)

@@ -29,7 +29,7 @@ func migrate(w *record.Run, all []*Task) {
 	}
 	for _, t := range all {
 		t.Detail = &record.OutcomeDetail{}
-		decision := Decide(t.Node, upstream, skips)
+		decision := Decide(t.Node, upstream, skips, TeardownViews{})
 		items, err := t.sources.Items(t.Task.Each)
 		switch {
 		case t.isMarkedOrKept(), t.Settled.GetState().Terminal() && len(t.Runs) == 0:

@@ -50,7 +50,8 @@ func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*
 		if int(o.Task) < len(g.byRank) && int(o.State) < len(stateNames) {
 			t := all[g.byRank[o.Task].Index]
 			t.State, t.Stopped, t.Detail = State(o.State), o.Stopped, o.Detail
-			t.Overran = o.Overran || o.Stopped && t.State == Running // earlier versions recorded only the stop
+			wasCutShort := o.Stopped && (t.State == Running || t.State == Cancelled)
+			t.Overran = o.Overran || wasCutShort // earlier versions recorded only the stop
 		}
 	}
 	if w.StartedAt != 0 && isUnrecorded(w, all) {

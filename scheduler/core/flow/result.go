@@ -16,6 +16,7 @@ const (
 // Tally says which states occur among the tasks of a run.
 type Tally struct {
 	Failed, Cancelled, UpstreamFailed, Overran bool
+	OverranEarlier                             bool // in the run that a rerun of only teardowns continues
 }
 
 // Add counts a task.
@@ -29,11 +30,21 @@ func (t *Tally) Add(state State, overran bool) {
 // SoFar returns the result of an active run, for its handlers and teardowns.
 func (t *Tally) SoFar(w *record.Run) Result {
 	switch {
-	case t.Overran:
+	case t.Overran, t.OverranEarlier:
 		return RunTimedOut
-	case w.Cancel && t.Cancelled:
+	case w.Cancel && t.Cancelled, t.staysCancelled(w):
 		return RunCancelled
-	case t.Failed, t.Cancelled, t.UpstreamFailed:
+	}
+	return t.byStates()
+}
+
+// staysCancelled reports whether a run only retries the teardowns of a cancelled one.
+func (t *Tally) staysCancelled(w *record.Run) bool {
+	return w.TeardownsOnly && t.Cancelled && !t.Failed
+}
+
+func (t *Tally) byStates() Result {
+	if t.Failed || t.Cancelled || t.UpstreamFailed {
 		return RunFailed
 	}
 	return RunSucceeded
@@ -45,10 +56,10 @@ func (g *Graph) Result(w *record.Run, t *Tally) Result {
 	switch {
 	case t.Overran, isCancelled && w.TimedOut:
 		return RunTimedOut
-	case w.Replaced && t.Failed: // nobody has decided to ignore the failure
+	case w.Replaced && t.Failed, w.Restored && t.Cancelled: // nobody has decided to do without the run
 		return RunFailed
-	case isCancelled, w.TeardownsOnly && t.Cancelled && !t.Failed:
+	case isCancelled, t.staysCancelled(w):
 		return RunCancelled
 	}
-	return t.SoFar(w)
+	return t.byStates()
 }

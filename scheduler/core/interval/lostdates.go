@@ -56,7 +56,8 @@ func (t *Timeline) lossOf(since, through int64) *Loss {
 	first, end := dateOf(since, t.Zone(since)).AddDate(0, 0, 1), dateOf(through, t.Zone(through))
 	l.Dates = slices.Concat(before.dueDates(first, end), after.dueDates(first, end))
 	slices.SortFunc(l.Dates, time.Time.Compare)
-	if l.Dates = slices.CompactFunc(l.Dates, time.Time.Equal); len(l.Dates) == 0 {
+	l.Dates = slices.CompactFunc(l.Dates, time.Time.Equal)
+	if len(l.Dates) == 0 {
 		return nil
 	}
 	for _, filler := range []era{after, before, after.atMidnights(), before.atMidnights()} {

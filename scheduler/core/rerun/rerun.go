@@ -21,6 +21,10 @@ func Inherit(run *core.NewRun, earlier *record.Run, isKept func(deploy uint32) b
 	if !canRerun(earlier) {
 		return errUnfinished
 	}
+	if p := earlier.Parent; p.GetIsTeardown() {
+		return fmt.Errorf("is a teardown, which runs only as part of its workflow: "+
+			"`perigee workflow rerun %s/%s --task %s` repeats it", p.Job, p.Run, p.Task)
+	}
 	run.CountsFor = cmp.Or(earlier.Instant, earlier.CountsFor)
 	parameters := explicitParameters(earlier)
 	maps.Copy(parameters, run.Parameters)

@@ -93,15 +93,24 @@ func (p *planner) keptForTeardowns() (kept []*record.ResolvedTask) {
 		case t == nil:
 			s = &record.ResolvedTask{Task: n.Name, State: record.RunState_RUN_STATE_CANCELLED, Run: p.Earlier.Id}
 		case t.State == flow.Succeeded:
-			s = p.keepTask(t)
+			s = p.withOverrun(p.keepTask(t), t)
 		case t.State != flow.Skipped && t.State != flow.UpstreamFailed:
-			s = p.keepFailure(t)
+			s = p.withOverrun(p.keepFailure(t), t)
 		}
 		if s != nil {
 			kept = append(kept, s)
 		}
 	}
 	return kept
+}
+
+// withOverrun returns a kept or carried task with a record of whether it was too slow, so that a retried teardown is
+// told the same outcome as before.
+func (p *planner) withOverrun(s *record.ResolvedTask, t *flow.Task) *record.ResolvedTask {
+	wasTooSlow := t.Overran && t.Detail.ReadyAt != 0
+	s = proto.CloneOf(s)
+	s.Overran = wasTooSlow || p.Earlier.TeardownsOnly && t.Settled.GetOverran()
+	return s
 }
 
 // keptWithSetups returns the resolved tasks of a rerun that repeats each undone setup that it needs. A repeated setup
@@ -151,7 +160,13 @@ func (p *planner) checkTeardownValues(kept []*record.ResolvedTask) error {
 	return nil
 }
 
-// CanRetryTeardown reports whether a rerun can retry or mark a teardown of the earlier run.
-func (w Workflow) CanRetryTeardown(name string) bool {
+// CanMarkTeardown reports whether a rerun can record the mark of a teardown that has failed in the earlier run's chain.
+// It cannot if the run is superseded or too old, if a deploy has removed the teardown, or if the teardown counts
+// as succeeded already: it ran beside an abandoned setup, or the rerun with its mark was cancelled before it began.
+func (w Workflow) CanMarkTeardown(name string) bool {
+	hasSucceeded := func(t *flow.Task) bool { return t.Name == name && t.State == flow.Succeeded }
+	if w.Earlier.State.Terminal() && slices.ContainsFunc(w.Tasks, hasSucceeded) {
+		return false
+	}
 	return w.SupersededBy == "" && w.Tasks != nil && w.Graph.Node(name).IsTeardown()
 }

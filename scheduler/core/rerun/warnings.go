@@ -1,11 +1,14 @@
 package rerun
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
@@ -15,32 +18,41 @@ import (
 // maxNamedTasks is how many tasks a warning names outside its command.
 const maxNamedTasks = 5
 
+// handlersThatRan returns the handlers that have run in the earlier run, except those that are teardowns now.
+func (p *planner) handlersThatRan() (handlers []*flow.Task) {
+	for _, t := range p.Tasks {
+		if t.IsHandler() && hasRun(t) && !p.Graph.Node(t.Name).IsTeardown() {
+			handlers = append(handlers, t)
+		}
+	}
+	return handlers
+}
+
+// recordHandlers records which kept results a handler has run after, so that later reruns warn of them too.
+func (p *planner) recordHandlers(kept []*record.ResolvedTask) {
+	handlers := p.handlersThatRan()
+	for i, s := range kept {
+		t := p.earlier[s.Task]
+		hasResults := s.State == record.RunState_RUN_STATE_SUCCEEDED || s.Kept != nil
+		if t == nil || !hasResults || s.Task == p.Mark.GetTask() {
+			continue
+		}
+		isDownstream := func(handler *flow.Task) bool { return handler.IsDownstreamOf(t.Node) }
+		if t.Settled.GetBeforeHandler() || slices.ContainsFunc(handlers, isDownstream) {
+			kept[i] = proto.CloneOf(s)
+			kept[i].BeforeHandler = true
+		}
+	}
+}
+
 // handlerWarnings warns if the rerun keeps results that a handler may have deleted.
 func (p *planner) handlerWarnings(kept []*record.ResolvedTask) []string {
-	isKept := map[string]bool{}
-	for _, s := range kept {
-		hasResults := s.State == record.RunState_RUN_STATE_SUCCEEDED || s.Kept != nil
-		isKept[s.Task] = hasResults && s.Task != p.Mark.GetTask()
-	}
-	var handlers []string
-	atRisk := map[*flow.Node]bool{}
-	for _, handler := range p.Tasks {
-		if !handler.IsHandler() || !hasRun(handler) || p.Graph.Node(handler.Name).IsTeardown() {
-			continue
-		}
-		for _, t := range p.Tasks {
-			if isKept[t.Name] && handler.IsDownstreamOf(t.Node) {
-				atRisk[p.Graph.Node(t.Name)] = true
-				handlers = append(handlers, handler.Name)
-			}
-		}
-		handlers = slices.Compact(handlers)
-	}
 	var results, first []*flow.Node
-	for _, n := range p.Graph.Nodes {
-		if !atRisk[n] {
+	for _, s := range kept {
+		if !s.BeforeHandler {
 			continue
 		}
+		n := p.Graph.Node(s.Task)
 		results = append(results, n)
 		if !slices.ContainsFunc(first, n.IsDownstreamOf) {
 			first = append(first, n)
@@ -49,8 +61,16 @@ func (p *planner) handlerWarnings(kept []*record.ResolvedTask) []string {
 	if len(results) == 0 {
 		return nil
 	}
+	var handlers []string
+	for _, handler := range p.handlersThatRan() {
+		isUpstream := func(n *flow.Node) bool { return handler.IsDownstreamOf(p.earlier[n.Name].Node) }
+		if slices.ContainsFunc(results, isUpstream) {
+			handlers = append(handlers, handler.Name)
+		}
+	}
 	return []string{fmt.Sprintf("%s ran after %s, and may have deleted results that the rerun keeps. "+
-		"To repeat them, cancel the rerun if it is unfinished, and run %s", english.List(handlers, maxNamedTasks),
+		"To repeat them, cancel the rerun if it is unfinished, and run %s",
+		cmp.Or(english.List(handlers, maxNamedTasks), "in an earlier run, a handler"),
 		english.ListFunc(results, maxNamedTasks, func(n *flow.Node) string { return n.Name }), p.command(first...))}
 }
 

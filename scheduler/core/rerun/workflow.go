@@ -18,7 +18,8 @@ var (
 		"is too old, since it is no longer known what its tasks did: start a new run for its interval")
 	errNoTeardownRetry = errors.New("is too old, or superseded by a newer run of its interval: " +
 		"clean up by hand, and then mark its teardown")
-	errSucceeded = errors.New("has succeeded, so nothing has to run again: name a task in from, or start a new run")
+	errSucceeded = errors.New("has succeeded, so nothing has to run again: " +
+		"name a task to repeat, with `from` or --task, or start a new run")
 )
 
 // Workflow is a request to continue a run of a workflow.
@@ -94,6 +95,7 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 	if err != nil {
 		return core.NewRun{}, api.Rerunning{}, err
 	}
+	p.recordHandlers(kept)
 	if core.KeptValuesSize(kept) > core.MaxKeptValues {
 		for i, s := range kept {
 			kept[i] = withUsedValues(w.Graph.Node(s.Task), s)
@@ -230,8 +232,8 @@ func compact(kept *record.KeptItems) *record.KeptItems {
 func withUsedValues(n *flow.Node, s *record.ResolvedTask) *record.ResolvedTask {
 	used := n.UsedValues()
 	trimmed := &record.ResolvedTask{Task: s.Task, State: s.State, By: s.By, Run: s.Run, NoItems: s.NoItems,
-		Undone: s.Undone, WasSetup: s.WasSetup, Outstanding: s.Outstanding,
-		Values: flow.ParseValues(s.Values).Only(used).Text()}
+		Undone: s.Undone, WasSetup: s.WasSetup, Outstanding: s.Outstanding, BeforeHandler: s.BeforeHandler,
+		Overran: s.Overran, Values: flow.ParseValues(s.Values).Only(used).Text()}
 	if flow.CanKeep(n, s.Kept) {
 		kept := &record.KeptItems{Digests: s.Kept.Digests, Only: used}
 		for _, values := range s.Kept.Values {

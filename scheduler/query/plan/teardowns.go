@@ -21,3 +21,17 @@ func (p *planner) suggestTeardowns() {
 			"replace `when` with `undoes: [TASK]`", english.List(handlers, tasksNamed))
 	}
 }
+
+// warnOfRetriedSetups warns of teardowns that learn of a resource from a setup with retries, since they get the values
+// of only one attempt.
+func (p *planner) warnOfRetriedSetups() {
+	for _, name := range p.spec.Teardowns() {
+		teardown := p.spec.Tasks[name]
+		for _, setup := range teardown.Undoes {
+			if teardown.TakesValuesOf(setup) && p.spec.Tasks[setup].Retries > 0 {
+				p.warnf("%s: if %s is retried, this teardown gets the values of only one attempt: "+
+					"let all attempts use one name, such as $PERIGEE_WORKFLOW_UID", name, setup)
+			}
+		}
+	}
+}

@@ -52,6 +52,7 @@ func (p *planner) planWorkflow(cancelled func() error) {
 		p.warnf("%s", warning)
 	}
 	p.suggestTeardowns()
+	p.warnOfRetriedSetups()
 	if p.isPaused() {
 		p.warnf("the job is paused: nothing starts until it is resumed")
 	}

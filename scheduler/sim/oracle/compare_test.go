@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -307,6 +308,8 @@ func (s *scenario) compareVariables(i runningItem, l *launch) {
 		return
 	}
 	want := values{"PERIGEE_WORKFLOW": jobPrefix + i.run.job.name, "PERIGEE_WORKFLOW_RUN": s.ids[i.run.firstOfChain()]}
+	digest := sha256.Sum256([]byte(want["PERIGEE_WORKFLOW"]))
+	want["PERIGEE_WORKFLOW_UID"] = fmt.Sprintf("%s-%x", strings.ToLower(want["PERIGEE_WORKFLOW_RUN"]), digest[:5])
 	if i.run.rerunOf != nil {
 		want["PERIGEE_WORKFLOW_RERUN"] = s.ids[i.run]
 	}

@@ -120,10 +120,20 @@ type outcome struct {
 	failedTasks []string
 }
 
+// overranEarlier reports whether the run retries only teardowns, and has a task's state from a run in which it was
+// running at the timeout.
+func (r *run) overranEarlier(t *task) bool {
+	if !r.onlyTeardowns || t.isTeardown() || !t.kept {
+		return false
+	}
+	earlier := r.rerunOf.task(t.name)
+	return earlier != nil && (earlier.ranPastTimeout() || r.rerunOf.overranEarlier(earlier))
+}
+
 func (r *run) outcome() outcome {
 	var names []string
 	for _, t := range r.tasks {
-		if t.state == failed || !t.marked && t.count(failed) > 0 || t.ranPastTimeout() {
+		if t.state == failed || !t.marked && t.count(failed) > 0 || t.ranPastTimeout() || r.overranEarlier(t) {
 			names = append(names, t.name)
 		}
 	}
@@ -134,9 +144,9 @@ func (r *run) outcome() outcome {
 	}
 	o := outcome{succeeded, names}
 	switch {
-	case some(r.tasks, (*task).hasOverrun):
+	case some(r.tasks, (*task).hasOverrun), some(r.tasks, r.overranEarlier):
 		o.name = "timed_out"
-	case r.cancelled && some(r.tasks, isCancelled):
+	case r.cancelled && some(r.tasks, isCancelled), r.onlyTeardowns && r.has(cancelled) && len(names) == 0:
 		o.name = cancelled
 	case len(names) > 0 || some(r.tasks, (*task).isFailure):
 		o.name = failed

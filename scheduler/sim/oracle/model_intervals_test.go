@@ -124,7 +124,7 @@ func (m *model) startScheduled(j *job, i interval) {
 	queued := filter(others, func(r *run) bool { return r.state == waiting })
 	switch overlap := j.spec.overlap; {
 	case overlap == "replace":
-		for _, other := range others {
+		for _, other := range filter(others, func(r *run) bool { return !r.onlyTeardowns }) {
 			m.reach("overlap: replace")
 			other.replaced = other.replaced || !other.cancelled
 			other.cancel()

@@ -78,7 +78,12 @@ func (m *model) resolveStranded(r *run, name string) bool {
 	isDefined := !r.job.removed && some(r.job.spec.tasks, func(t taskSpec) bool { return t.name == name && t.isTeardown() })
 	failedIn := r.job.attention[key]
 	isNamed := failedIn != nil && hasEnded(failedIn.state) && (r == failedIn || r == key.firstRun)
-	if !isNamed || isDefined && !m.latestOfChain(r).isSuperseded() {
+	if !isNamed {
+		return false
+	}
+	latest := m.latestOfChain(r)
+	hasMark := hasEnded(latest.state) && latest.task(name) != nil && latest.task(name).state == succeeded
+	if isDefined && !latest.isSuperseded() && !hasMark {
 		return false
 	}
 	m.reach("mark: only resolves the attention")

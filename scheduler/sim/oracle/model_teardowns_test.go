@@ -124,5 +124,10 @@ func (m *model) endTeardown(r *run, t *task) {
 	case failed:
 		m.reach("teardown: failed")
 		r.job.attention[key] = r
+	case cancelled:
+		if !r.skipTeardowns {
+			m.reach("teardown: an item is cancelled alone")
+			r.job.attention[key] = r
+		}
 	}
 }
