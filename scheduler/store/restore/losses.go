@@ -21,6 +21,8 @@ func (r *restorer) warnOfLosses(now time.Time) {
 	later := r.laterState()
 	r.warnOfVolumes(later)
 	r.warnOfRuns(later)
+	r.warnOfStoppedRuns()
+	r.warnOfForgottenTeardowns(later)
 	r.warnOfCredentials(later, now)
 	r.warnOfLoadBalancers()
 }

@@ -1,0 +1,63 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
+)
+
+// runsBeforeTeardowns returns the active runs of workflows that have yet to finish a teardown.
+func runsBeforeTeardowns(state *contents.State) (runs []*record.Run) {
+	for _, run := range recordsOf[*record.Run](state, record.PrefixRun) {
+		if core.HasUnfinishedTeardown(run, recordOf[*record.Deploy](state, record.DeployKey(run.Job, run.Deploy))) {
+			runs = append(runs, run)
+		}
+	}
+	return runs
+}
+
+func listRuns(runs []*record.Run) string {
+	return english.ListFunc(runs, maxNamed, func(run *record.Run) string { return run.Job + "/" + run.Id })
+}
+
+// warnOfStoppedRuns names the runs of workflows that the restore stops.
+func (r *restorer) warnOfStoppedRuns() {
+	runs := slices.DeleteFunc(runsBeforeTeardowns(r.State), (*record.Run).GetCancel)
+	if len(runs) > 0 {
+		r.warn("these runs will stop and run their teardowns, which may already have removed their results: %s. "+
+			"Afterwards, repeat them with `perigee workflow rerun`", listRuns(runs))
+	}
+}
+
+// warnOfForgottenTeardowns names the runs that began after the backup, whose resources nothing will remove.
+func (r *restorer) warnOfForgottenTeardowns(later *contents.State) {
+	if later == nil {
+		r.warnOfWorkflowsWithTeardowns()
+		return
+	}
+	runs := slices.DeleteFunc(runsBeforeTeardowns(later), func(run *record.Run) bool {
+		return recordOf[*record.Run](r.State, record.RunKey(run.Job, run.Id)).GetStartedAt() != 0
+	})
+	if len(runs) > 0 {
+		r.warn("these runs began after the backup, so their teardowns will not run: %s. "+
+			"Remove their resources by hand", listRuns(runs))
+	}
+}
+
+func (r *restorer) warnOfWorkflowsWithTeardowns() {
+	var workflows []string
+	for _, job := range recordsOf[*record.Job](r.State, record.PrefixJob) {
+		deploy := recordOf[*record.Deploy](r.State, record.DeployKey(job.Key, job.Deploy))
+		if spec, err := api.ParseSpec(deploy.GetSpec()); err == nil && len(spec.Teardowns()) > 0 {
+			workflows = append(workflows, job.Key)
+		}
+	}
+	if len(workflows) > 0 {
+		r.warn("if runs of these workflows began after the backup and have not ended, their teardowns will not run: "+
+			"%s. Look for their resources, and remove them by hand", english.List(workflows, maxNamed))
+	}
+}
