@@ -106,11 +106,15 @@ var fieldValues = map[string]func(s size) object{
 	"near":        func(s size) object { return object{"near": s.table("heavy/prod/*[#]*@*", `"host"`)} },
 	"apart":       func(s size) object { return object{"apart": s.table("heavy/prod/*[#]*@*", `"host"`)} },
 	"unreachable": fixed(`{"unreachable": {"never": true}}`),
-	"tasks": func(s size) object { // each needs all earlier ones
+	"tasks": func(s size) object { // each needs all earlier ones, and each teardown waits for all of them
+		const maxTeardowns = 100
 		tasks := object{}
 		for i := range s.n {
 			tasks[fmt.Sprint("t", i+1)] = program(object{"needs": size{n: i}.list(`"t#"`),
 				"parameters": object{"p": "x"}, "each": []string{"a"}})
+		}
+		for i := range min(s.n, maxTeardowns) {
+			tasks[fmt.Sprint("undo", i+1)] = program(object{"undoes": []string{"t1"}})
 		}
 		return object{"tasks": tasks}
 	},
