@@ -10,8 +10,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
-// This file derives the goals of volumes from their jobs. volumecensus.go finds out what Mesos has. Placement
-// reserves what is missing (volumelaunch.go), and volumeoperations.go releases the rest.
+// This file derives the goals of volumes from their jobs. volumes_census.go finds out what Mesos has. Placement
+// reserves what is missing (volumes_launch.go), and volumes_operations.go releases the rest.
 
 // reconcileDirty reconciles the touched sets of volumes within the step's budget, and reports whether there were any.
 func (vs *volumes) reconcileDirty() (worked bool) {

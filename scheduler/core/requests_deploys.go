@@ -22,8 +22,8 @@ type PutJob struct {
 	DeployPools
 	// BasedOn makes it a delayed write; see package intent.
 	BasedOn *uint64
-	// RedeployOf is the deploy that the spec was taken from, or 0. It must still be the requested one, and the job keeps
-	// its scale.
+	// RedeployOf is the deploy that the spec was taken from, or 0. It must still be the requested one, and the job
+	// keeps its scale.
 	RedeployOf uint32
 
 	keepsInstances bool // ignore the spec's number of instances

@@ -3,7 +3,7 @@ package core
 import "strings"
 
 // A status update has only the ID of its task. After a restore, the master's list of tasks tells what the tasks are
-// that the backup does not know: see restoreinstances.go and restorevolumes.go.
+// that the backup does not know: see master_restore_adoption.go and volumes_restore.go.
 
 // ListTasks requests Tasks. The driver retries until it succeeds, or the subscription ends.
 type ListTasks struct{}

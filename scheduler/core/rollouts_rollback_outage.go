@@ -8,8 +8,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// describeRollbackOutage returns which other system keeps the tasks of a rollback from serving, or "". Their version has
-// worked before, and undoing the rollback would leave the job on the one that has not.
+// describeRollbackOutage returns which other system keeps the tasks of a rollback from serving, or "". Their version
+// has worked before, and undoing the rollback would leave the job on the one that has not.
 func (ro *rollouts) describeRollbackOutage(j *job) string {
 	if !j.rollout.isRollback() {
 		return ""

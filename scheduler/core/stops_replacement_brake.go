@@ -122,7 +122,8 @@ func (st *stops) replaceReleased() {
 	st.released = nil
 }
 
-// isMissing reports whether a task is unreachable and has no replacement yet, or is a replacement that the brake delays.
+// isMissing reports whether a task is unreachable and has no replacement yet, or is a replacement that the brake
+// delays.
 func (t *task) isMissing(now int64) bool {
 	if t.rec.IsPresumedLost() {
 		return len(t.job.slot(t.rec.Instance).live) == 0

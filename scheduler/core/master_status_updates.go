@@ -374,8 +374,8 @@ func (m *master) skippedCleanup(t *task) string {
 // ms.
 const reasonWait = 60_000
 
-// valuesWait is the same for an update with values, whose loss would change the result of a workflow. It exceeds the ten
-// minutes after which an agent resends an update at the latest.
+// valuesWait is the same for an update with values, whose loss would change the result of a workflow. It exceeds the
+// ten minutes after which an agent resends an update at the latest.
 const valuesWait = 11 * 60_000
 
 // awaitsReason reports whether to ignore a terminal update that lacks the reason, the task's output values for its

@@ -46,8 +46,8 @@ const (
 	// still gets its first instances early, but 200 take only 16 turns.
 	coarseQueue    = 10_000
 	coarseSizeBits = 2
-	// In a shorter queue with batchedLanes, a batch is at most an eighth of its service. Otherwise a pass would visit all
-	// instances of a hundred services to launch one more of each.
+	// In a shorter queue with batchedLanes, a batch is at most an eighth of its service. Otherwise a pass would visit
+	// all instances of a hundred services to launch one more of each.
 	batchedLanes = 32
 	fineSizeBits = 4
 )

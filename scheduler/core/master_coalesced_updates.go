@@ -57,8 +57,8 @@ func (m *master) mayHaveHeld(t *task, u *Update) bool {
 		!m.hasExitedCleanly(u.ReusedExecutor)
 }
 
-// markUnreported handles a task that has ended together with its executor. If that may have held updates, the command may
-// have run, so the task must stay visible as an attempt of its own. It returns a suffix for the task's message.
+// markUnreported handles a task that has ended together with its executor. If that may have held updates, the command
+// may have run, so the task must stay visible as an attempt of its own. It returns a suffix for the task's message.
 func (t *task) markUnreported() string {
 	t.mayHaveRun = t.mayHaveCoalesced() && (t.executor == nil || t.executor.ID != t.rec.Id)
 	if !t.mayHaveRun {

@@ -9,7 +9,7 @@ import (
 const claimTTL = 3 * 60_000
 
 // claim keeps capacity on an agent for a class: after a preemption, or as a hold for a task that is being overtaken
-// (backfill.go). An agent has at most one.
+// (capacity_backfill.go). An agent has at most one.
 type claim struct {
 	agent    *agent
 	class    *Class

@@ -9,8 +9,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// Placement selects the victims for a production task (placement/preempt.go). Core decides when to preempt, never takes
-// a production service below its availability, and emits events for both sides.
+// Placement selects the victims for a production task (placement/capacity_preemption.go). Core decides when to preempt,
+// never takes a production service below its availability, and emits events for both sides.
 
 const (
 	preemptInterval = 1_000 // ms

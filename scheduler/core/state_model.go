@@ -128,7 +128,7 @@ type task struct {
 	stoppingIndex int32               // 1 + its index in tasks.stopping, or 0
 	updateRound   uint32              // last reconciliation round with an update for it
 	queryBackoff  int32               // delay before the next query of an unconfirmed launch, ms
-	reportedAt    int64               // when contact with it was last restored, Unix ms; see resent.go
+	reportedAt    int64               // when contact with it was last restored, Unix ms; see master_replayed_updates.go
 	killBackoff   int64               // delay before resending KILL, ms
 	killNext      int64               // earliest time of the next KILL, Unix ms
 	executor      *placement.Executor // of a run; nil if another leader launched it

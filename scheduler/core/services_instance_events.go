@@ -38,7 +38,8 @@ func (s *state) recordInstanceLaunch(t *task) {
 	}
 }
 
-// recordInstanceReady records that a task of a service has become ready. It holds the state of its instance from now on.
+// recordInstanceReady records that a task of a service has become ready. It holds the state of its instance from now
+// on.
 func (s *state) recordInstanceReady(t *task) {
 	if isFirstTime := t.rec.ReadyAt == s.now; isFirstTime {
 		s.observeOutcome(t, false)

@@ -6,7 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// workflowRun is the in-memory state of an active workflow run. Run.progress persists it; see outcomes.go.
+// workflowRun is the in-memory state of an active workflow run. Run.progress persists it; see workflows_outcomes.go.
 type workflowRun struct {
 	run     *run
 	graph   *flow.Graph

@@ -2,7 +2,8 @@ package core
 
 import "slices"
 
-// A request to a load balancer is not its result. Until that has confirmed a change, requests still go to the old tasks.
+// A request to a load balancer is not its result. Until that has confirmed a change, requests still go to the old
+// tasks.
 
 // mayGetRequests reports whether a task's load balancer may be sending it requests.
 func (t *task) mayGetRequests() bool {
