@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -83,4 +84,62 @@ func (op ReportRenewals) apply(rq *requests) (Result, *Error) {
 		}
 	}
 	return Result{}, nil
+}
+
+// ReportAPIURLs records which tasks may have lost their way to the API. A process keeps the PERIGEE_API that it has
+// started with, so only a new task helps. It comes from the scheduler itself.
+type ReportAPIURLs struct{ Changes []APIURLChange }
+
+// APIURLChange replaces the fields ApiUrls and LostApiUrl of a task.
+type APIURLChange struct {
+	Task string
+	URLs []string
+	Lost string
+}
+
+func (op ReportAPIURLs) cost() int              { return max(len(op.Changes), 1) }
+func (ReportAPIURLs) subject(*requests) subject { return subject{} }
+
+func (op ReportAPIURLs) apply(rq *requests) (Result, *Error) {
+	for _, c := range op.Changes {
+		if t := rq.taskByID[c.Task]; t != nil && t.live() {
+			rec := rq.editTask(t)
+			rec.ApiUrls, rec.LostApiUrl = c.URLs, record.Optional(c.Lost)
+		}
+	}
+	return Result{}, nil
+}
+
+// ReportSources records the checks of images and artifacts, so that standbys and later leaders know them too. It comes
+// from the scheduler itself.
+type ReportSources struct{ Jobs []JobSources }
+
+// JobSources replaces the recorded checks of a job.
+type JobSources struct {
+	Job    string
+	Checks []*record.SourceCheck
+}
+
+func (op ReportSources) cost() int              { return max(len(op.Jobs), 1) }
+func (ReportSources) subject(*requests) subject { return subject{} }
+
+func (op ReportSources) apply(rq *requests) (Result, *Error) {
+	for _, report := range op.Jobs {
+		if j := rq.jobByKey[report.Job]; j != nil && !j.rec.Removing {
+			rq.editJob(j).Sources = report.Checks
+		}
+	}
+	return Result{}, nil
+}
+
+// checkRedeploy returns an error if deploying the spec of a deploy again would undo a newer one.
+func (s *state) checkRedeploy(key string, number uint32) *Error {
+	if j := s.jobByKey[key]; j == nil || j.requested().rec.Number != number {
+		return &Error{Kind: Superseded,
+			Detail: fmt.Sprintf("%s has left deploy %d in the meantime, so nothing was changed", key, number)}
+	}
+	if len(s.groupsChanging(key)) > 0 {
+		return conflict("a deploy group is changing %s: wait for it to end, or cancel it", key)
+	}
+	return nil
 }

@@ -1,0 +1,85 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// bounce replaces every task of a service, on the same spec.
+func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
+	switch {
+	case j.kind() != api.KindService:
+		return Result{}, conflict("%s is a %s job: only services can be bounced", j.rec.Key, j.kind())
+	case j.rec.Paused:
+		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
+	case j.inProgress() != nil:
+		return Result{}, ds.busyError(j)
+	case j.target().rec.AwaitsBefore():
+		return Result{}, rejectUnprepared(j.target())
+	}
+	if number, gen := j.newerVolumes(); gen != 0 {
+		return Result{}, conflict("a bounce would start deploy %d on the volumes of instance %d, which deploy %d has "+
+			"opened: deploy the version that %s should run, or roll it back", j.rec.Deploy, number, gen, j.rec.Key)
+	}
+	if op.Message == "" {
+		op.Message = "bounce"
+	}
+	result := ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_BOUNCE, op.Notes, actor,
+		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental})
+	if r, n := j.rollout, int(j.rec.Instances); r != nil && r.policy.StopFirst && !op.Incremental && n > 1 {
+		if _, unavailable := r.policy.MoveLimits(n, n, 0); unavailable >= n {
+			result.Warnings = append(result.Warnings, "all instances stop at once, because of update.stop_first: "+
+				"an incremental bounce, or availability, keeps some serving")
+		}
+	}
+	return result, nil
+}
+
+// restartInstance replaces the task of one instance. A task that is in backoff starts immediately instead.
+func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Result, *Error) {
+	if j.kind() != api.KindService {
+		return Result{}, conflict("%s is a %s job: only services have instances", j.rec.Key, j.kind())
+	}
+	if j.isPerAgent() && !j.rec.HasInstance(op.Instance) {
+		return Result{}, &Error{Kind: NotFound,
+			Detail: fmt.Sprintf("%[1]s has no instance %[2]d: `perigee status %[1]s` lists them", j.rec.Key, op.Instance)}
+	}
+	if !j.rec.HasInstance(op.Instance) {
+		return Result{}, &Error{
+			Kind: NotFound,
+			Detail: fmt.Sprintf("%s has no instance %d: it has %d, numbered from 0",
+				j.rec.Key, op.Instance, j.rec.Instances),
+		}
+	}
+	if j.rec.Paused {
+		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
+	}
+	t := j.slot(op.Instance).toRestart()
+	if t == nil {
+		return Result{}, conflict("instance %d of %s has no task to restart now", op.Instance, j.rec.Key)
+	}
+	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: t.rec.Deploy, Task: t.rec.Id, Changed: true}
+	message := "requested by " + actor
+	if op.Reason != "" {
+		message += ": " + op.Reason
+	}
+	for _, lost := range j.slot(op.Instance).presumedLost {
+		ds.markForRestart(lost) // or its return would undo the restart
+	}
+	switch {
+	case !t.launched() && t.rec.NotBefore <= ds.now, t.rec.MustRestart:
+		result.Changed = false // it starts as soon as it may
+		return result, nil
+	case !t.launched():
+		rec := ds.editTask(t)
+		rec.NotBefore, rec.QuickFailures = 0, 0
+		ds.offers.enqueue(t)
+	default:
+		ds.markForRestart(t)
+		ds.touch(j)
+	}
+	ds.emitTask(t, "task.restart_asked", message, "")
+	return result, nil
+}

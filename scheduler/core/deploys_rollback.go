@@ -1,0 +1,149 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/rotation"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// rollBack reverses the deploy in progress, or redeploys an earlier spec.
+func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) {
+	to, undo, err := ds.rollbackTarget(j, op)
+	if err != nil {
+		return Result{}, err
+	}
+	if undo {
+		return ds.reverseRollout(j, j.rollout, op, actor)
+	}
+	if j.activeRollout() != nil && !op.Supersede {
+		return Result{}, ds.busyError(j)
+	}
+	if err := rejectUnprepared(to); err != nil {
+		return Result{}, err
+	}
+	if ds.rotationOf(j).ChangesOnlySecrets(to.rec) {
+		if err := ds.checkSecretsExist(to); err != nil {
+			return Result{}, err
+		}
+	} else if to.rec.Digest == j.target().rec.Digest && j.rollout == nil && !j.isMixed() {
+		result := unchanged(j)
+		if to != j.target() {
+			result.Warnings = ds.rotationOf(j).ForRollback(to.rec, ds.rolledOutSecrets(to.class)).Warnings()
+		}
+		return result, nil
+	}
+	if err := ds.admission.checkStored(admit.Request{Action: admit.Rollback}, j, to, op.Resolved); err != nil {
+		return Result{}, err
+	}
+	if err := to.class.unit.ScheduleErr; err != nil {
+		return Result{}, &Error{Kind: Invalid, Detail: err.Error()}
+	}
+	if op.Message == "" {
+		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
+	}
+	lostDates := ds.lostDateWarnings(j, to.class.spec)
+	result := ds.startRollback(j, to, op.Notes, actor)
+	result.Warnings = append(result.Warnings, lostDates...)
+	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
+	return result, nil
+}
+
+// redeploy deploys the spec of an earlier deploy.
+func (ds *deploys) redeploy(
+	j *job, source *deploy, kind record.DeployKind, notes Notes, actor string, rec *record.Rollout,
+) Result {
+	again := redeployment{source: source, kind: kind}
+	again.secrets = ds.rotationOf(j).ForRedeploy(ds.rolledOutSecrets(source.class))
+	if kind != record.DeployKind_DEPLOY_KIND_ROLLBACK {
+		again.origin = rotation.Origin(source.rec)
+	}
+	return ds.startRedeployment(j, again, notes, actor, rec)
+}
+
+// redeployment describes a new deploy of an earlier one's spec.
+type redeployment struct {
+	source  *deploy
+	kind    record.DeployKind
+	secrets rotation.Choice
+	origin  uint32 // for record.Deploy.Origin
+}
+
+func (ds *deploys) startRedeployment(
+	j *job, again redeployment, notes Notes, actor string, rec *record.Rollout,
+) Result {
+	source := again.source
+	ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
+	ds.runs.decideCron(j)
+	d := &deploy{entry: entryOf(&record.Deploy{Job: j.rec.Key, Number: j.nextDeploy(), Spec: source.rec.Spec,
+		Image: source.rec.Image, Signatures: source.rec.Signatures, Digest: source.rec.Digest})}
+	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
+	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
+	d.rec.Secrets = again.secrets.Pins()
+	ds.restoreTaskJobs(j, d, source, notes, actor)
+	rec.InstancesBefore, rec.ScaleBefore = j.rec.Instances, j.snapshotScale()
+	ds.startDeploy(j, d, rec)
+	result := ds.bumpRevision(j)
+	result.Began = true
+	result.Warnings = append(steps.HealthSkipWarnings(j.rec, d.class.spec), again.secrets.Warnings()...)
+	return result
+}
+
+// reverseRollout rolls back a deploy that is in progress or still keeps its old set.
+func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string) (Result, *Error) {
+	if r.rec.Phase == phaseRollingBack {
+		ds.recordEndedBy(r.deploy, cmp.Or(r.deploy.rec.EndedBy, actor))
+		result := unchanged(j)
+		result.Deploy = r.deploy.rec.Number
+		return result, nil
+	}
+	if r.fallback() == nil {
+		return Result{}, conflict("deploy %d of %s has no earlier successful deploy to return to: "+
+			"cancel or supersede it", r.deploy.rec.Number, j.rec.Key)
+	}
+	reason := "rolled back by " + actor
+	if op.Message != "" {
+		reason += ": " + op.Message
+	}
+	result := ds.bumpRevision(j)
+	result.Deploy, result.Warnings = r.deploy.rec.Number, ds.dataWarnings(r.deploy, r.fallback())
+	result.Warnings = append(result.Warnings, ds.rotationOf(j).ForReversal(r.fallback().rec).Warnings()...)
+	ds.recordEndedBy(r.deploy, actor)
+	ds.rollouts.beginRollback(r, deployRolledBack, reason+ds.interruptionNote(r))
+	return result, nil
+}
+
+// rollbackTarget finds the deploy to roll back to. If undo is true, the job's rollout is to be reversed, and to may be
+// nil.
+func (ds *deploys) rollbackTarget(j *job, op RollBack) (to *deploy, undo bool, err *Error) {
+	var rollout *record.Rollout
+	if j.rollout != nil {
+		rollout = j.rollout.rec
+	}
+	var records []*record.Deploy
+	var kept []string
+	for _, d := range j.deploys {
+		records, kept = append(records, d.rec), append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
+	}
+	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records), j.liveInstances, j.instanceRecords)
+	if to = j.deploy(number); to != nil || undo {
+		return to, undo, nil
+	}
+	if op.To != 0 {
+		return nil, false, &Error{Kind: NotFound, Detail: fmt.Sprintf(
+			"%s has no deploy %d, or it is no longer kept: choose one of %s",
+			j.rec.Key, op.To, strings.Join(kept, ", "))}
+	}
+	err = conflict("%s has no earlier successful deploy whose spec differs from deploy %d", j.rec.Key, j.rec.Deploy)
+	if before := ds.rotationOf(j).BeforeRotation(); before != nil {
+		err.Detail += fmt.Sprintf(": `perigee rollback %s --to %d` undoes the deploy of a secret",
+			j.rec.Key, before.Number)
+	}
+	return nil, false, err
+}
