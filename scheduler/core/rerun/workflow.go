@@ -18,7 +18,8 @@ var (
 		"is too old, since it is no longer known what its tasks did: start a new run for its interval")
 	errNoTeardownRetry = errors.New("is too old, or superseded by a newer run of its interval: " +
 		"clean up by hand, and then mark its teardown")
-	errSucceeded = errors.New("has succeeded, so nothing has to run again: " +
+	errNothingToUndo = errors.New("was skipped or missed, so its teardowns have nothing to undo")
+	errSucceeded     = errors.New("has succeeded, so nothing has to run again: " +
 		"name a task to repeat, with `from` or --task, or start a new run")
 )
 
@@ -74,11 +75,15 @@ func (p *planner) resolvedTasks() ([]*record.ResolvedTask, error) {
 // Plan returns the run that continues the earlier one, and a preview of its tasks.
 func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 	earlier := w.Earlier
+	neverRan := earlier.State == record.RunState_RUN_STATE_SKIPPED ||
+		earlier.State == record.RunState_RUN_STATE_MISSED
 	switch {
 	case !canRerun(earlier):
 		return core.NewRun{}, api.Rerunning{}, errUnfinished
 	case earlier.Missed > 1:
 		return core.NewRun{}, api.Rerunning{}, fmt.Errorf("stands for %d intervals: backfill them", earlier.Missed)
+	case w.isTeardownsOnly() && neverRan:
+		return core.NewRun{}, api.Rerunning{}, errNothingToUndo
 	case w.isTeardownsOnly() && (w.SupersededBy != "" || w.Tasks == nil):
 		return core.NewRun{}, api.Rerunning{}, errNoTeardownRetry
 	case w.SupersededBy != "":

@@ -288,6 +288,9 @@ func (r *run) isSuperseded() bool {
 
 // mayStart reports whether a planned rerun is accepted.
 func (r *run) mayStart() bool {
+	if r.onlyTeardowns && (r.rerunOf.state == skipped || r.rerunOf.state == missed) {
+		return false
+	}
 	return !r.job.paused && (r.rerunOf.isReplaceable() || !r.job.isBusy(r.interval))
 }
 
