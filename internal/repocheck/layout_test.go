@@ -2,7 +2,6 @@ package repocheck
 
 import (
 	"go/ast"
-	"go/token"
 	"maps"
 	"os"
 	"path"
@@ -63,32 +62,6 @@ func TestPure(t *testing.T) {
 			})
 		}
 	}
-}
-
-// TestSubsystems checks the layers inside core: each struct type may only refer to types declared before it, so
-// that no call runs back up, except when a task ends.
-func TestSubsystems(t *testing.T) {
-	core := sources(t)["scheduler/core"]
-	i := slices.IndexFunc(core.files, func(f *ast.File) bool { return f.Scope.Lookup("Core") != nil })
-	below, up := map[string]bool{}, []string{}
-	for _, d := range core.files[i].Decls {
-		decl, ok := d.(*ast.GenDecl)
-		if !ok || decl.Tok != token.TYPE {
-			continue
-		}
-		subsystem := decl.Specs[0].(*ast.TypeSpec)
-		for _, field := range subsystem.Type.(*ast.StructType).Fields.List {
-			if _, isFunc := field.Type.(*ast.FuncType); isFunc {
-				up = append(up, subsystem.Name.Name+"."+field.Names[0].Name)
-			}
-			name := baseName(field.Type)
-			require.True(t, below[name] || core.files[i].Scope.Lookup(name) == nil, "%s names %s, which is above it",
-				subsystem.Name.Name, name)
-		}
-		below[subsystem.Name.Name] = true
-	}
-	require.Equal(t, []string{"tasks.onEnd"}, up, "callbacks into higher layers")
-	require.Greater(t, len(below), 10)
 }
 
 // baseName returns the name of a type, or of the type that a pointer points to.

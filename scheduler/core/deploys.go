@@ -241,7 +241,7 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 	}
 	ds.supersedeScaling(j, d)
 	j.deploys = append(j.deploys, d)
-	create(&ds.ledger, &d.entry, record.KeyOf(d.rec))
+	create(&ds.ledger, &d.entry, record.DeployKey(d.rec.Job, d.rec.Number))
 	return d
 }
 

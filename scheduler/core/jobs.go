@@ -71,10 +71,8 @@ func (js *jobs) removeIfDone(j *job) {
 		js.retention.dropDeploy(j, d)
 	}
 	js.retention.dropJobRecords(j)
-	js.dropEstimates(j)
-	if j.coverage != nil {
-		js.delete(record.CoverageKey(j.rec.Key))
-	}
+	js.runs.dropEstimates(j)
+	js.runs.dropCoverage(j)
 	js.emit(&record.Event{Type: "job.removed", Job: j.rec.Key})
 	js.dependents.remove(j)
 	js.touchDependents(j)
@@ -194,4 +192,13 @@ func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 	}
 	result.Warnings = append(warnings, js.placer.Warnings(j.target().class.placing)...)
 	return result
+}
+
+// recordRemovalIntent makes a user's removal the newest intent of a job.
+func (js *jobs) recordRemovalIntent(j *job, actor string) {
+	js.setIntent(j.rec.Key, js.nextIntent(j.rec.Key, intent.Removal, actor))
+}
+
+func (js *jobs) recordJobAttention(j *job, c AttentionChange) {
+	js.recordAttention(&js.editJob(j).Attention, c)
 }

@@ -25,8 +25,7 @@ func (m *master) recordCopying(t *task, u *Update) {
 		return
 	}
 	reportedAt := endedAt(u, m.wall()) + m.behind // the update may have waited for a leader
-	rec := m.editRun(r)
-	rec.CopyPause = extendCopyPause(rec.CopyPause, *u.Report.Copying, reportedAt)
+	m.runs.setCopyPause(r, extendCopyPause(r.rec.CopyPause, *u.Report.Copying, reportedAt))
 }
 
 // extendCopyPause adds a report to a pause, which may be nil.

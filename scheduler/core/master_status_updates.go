@@ -347,7 +347,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	if isHarmlessLoss := to == taskLost && !t.rec.Infrastructure; !isHarmlessLoss {
 		m.editTask(t).Fault = fault
 	}
-	m.noteChildEnd(t, u)
+	m.runs.noteChildEnd(t, u)
 	m.tasks.end(t, to, message, u.Reason)
 	if u.Report != nil && u.Report.Lingers {
 		m.offers.handleLingering(t, u)

@@ -144,12 +144,11 @@ func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
 		v := victim.(*task)
 		names = append(names, v.rec.Name())
 		pr.emitPreemption(v, "task.preempted", "", []string{t.rec.Name()})
-		pr.editTask(v).Infrastructure = true // not its own fault
 		preemptor := record.HiddenJob
 		if record.SameStage(t.rec.Job, v.rec.Job) {
 			preemptor = t.rec.Name()
 		}
-		pr.tasks.stop(v, "preempted by "+preemptor+", which has a higher priority")
+		pr.tasks.stopWithoutBlame(v, "preempted by "+preemptor+", which has a higher priority")
 	}
 	pr.placer.Claim(set)
 	pr.yieldOn(set.Host)

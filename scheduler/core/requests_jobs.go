@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -149,7 +148,7 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 	}
 	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)
 	warnings = append(warnings, j.failedTeardownWarnings()...)
-	rq.setIntent(j.rec.Key, rq.nextIntent(j.rec.Key, intent.Removal, rq.actor))
+	rq.jobs.recordRemovalIntent(j, rq.actor)
 	rq.noteRemoval(j.rec.Key)
 	result := rq.jobs.removeJob(j, rq.actor)
 	warnings = append(warnings, cancelWarningsOf(j.runs.begun.sorted())...)

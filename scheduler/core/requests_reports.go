@@ -27,7 +27,7 @@ func (op ReportAttention) apply(rq *requests) (Result, *Error) {
 		case c.Job == "" && c.isNew(rq.cluster.Attention):
 			rq.recordAttention(&rq.editCluster().Attention, c)
 		case j != nil && IsReportable(j.rec, c.Reason) && c.isNew(j.rec.Attention):
-			rq.recordAttention(&rq.editJob(j).Attention, c)
+			rq.jobs.recordJobAttention(j, c)
 		}
 	}
 	return Result{}, nil
@@ -78,11 +78,7 @@ func (op ReportRenewals) cost() int              { return max(len(op.Changes), 1
 func (ReportRenewals) subject(*requests) subject { return subject{} }
 
 func (op ReportRenewals) apply(rq *requests) (Result, *Error) {
-	for _, c := range op.Changes {
-		if t := rq.taskByID[c.Task]; t != nil && t.live() {
-			rq.editTask(t).TokensOverdue = c.Overdue
-		}
-	}
+	rq.tasks.recordRenewals(op)
 	return Result{}, nil
 }
 
@@ -101,12 +97,7 @@ func (op ReportAPIURLs) cost() int              { return max(len(op.Changes), 1)
 func (ReportAPIURLs) subject(*requests) subject { return subject{} }
 
 func (op ReportAPIURLs) apply(rq *requests) (Result, *Error) {
-	for _, c := range op.Changes {
-		if t := rq.taskByID[c.Task]; t != nil && t.live() {
-			rec := rq.editTask(t)
-			rec.ApiUrls, rec.LostApiUrl = c.URLs, record.Optional(c.Lost)
-		}
-	}
+	rq.tasks.recordAPIURLs(op)
 	return Result{}, nil
 }
 

@@ -373,3 +373,22 @@ func (rn *runs) manualRunState(j *job, n int) (record.RunState, *Error) {
 	rn.touch(j) // the first may start
 	return runWaiting, nil
 }
+
+// setValues replaces a run's output values with those of its current task.
+func (rn *runs) setValues(r *run, values []byte) {
+	rec := rn.editRun(r)
+	rec.Values, rec.StaleValues = values, false
+}
+
+// setCopyPause records how long a run's timeout has paused while artifacts were copied.
+func (rn *runs) setCopyPause(r *run, pause *record.CopyPause) { rn.editRun(r).CopyPause = pause }
+
+// noteChildEnd records whether a workflow's task ended in time, if its update arrives after the timeout.
+func (rn *runs) noteChildEnd(t *task, u *Update) {
+	if t.run.workflowTask() == nil {
+		return
+	}
+	if f := t.run.parent.workflow; f.graph.Spec.Timeout != 0 && rn.now >= f.timeoutAt() {
+		rn.editRun(t.run).EndedInTime = endedAt(u, rn.wall())+rn.behind < f.timeoutAt()
+	}
+}

@@ -62,9 +62,9 @@ func (s *state) dropEstimate(j *job, e *estimate) {
 	delete(j.estimates.byKey, e.rec.Runs)
 }
 
-func (s *state) dropEstimates(j *job) {
+func (rn *runs) dropEstimates(j *job) {
 	for first := j.estimates.lru.Front(); first != nil; first = j.estimates.lru.Front() {
-		s.dropEstimate(j, first.Value.(*estimate))
+		rn.dropEstimate(j, first.Value.(*estimate))
 	}
 }
 

@@ -95,3 +95,14 @@ func (j *job) coverageWith(rec *record.Run) *record.Coverage {
 	}
 	return c
 }
+
+func (rn *runs) setCoverage(j *job, coverage *record.Coverage) {
+	j.coverage = coverage
+	rn.put(record.CoverageKey(j.rec.Key), coverage)
+}
+
+func (rn *runs) dropCoverage(j *job) {
+	if j.coverage != nil {
+		rn.delete(record.CoverageKey(j.rec.Key))
+	}
+}

@@ -112,8 +112,7 @@ func (st *stops) replaceReleased() {
 		switch t := st.released[0]; {
 		case !t.isMissing(st.now):
 		case t.rec.State == taskPending:
-			st.editTask(t).NotBefore = 0
-			st.offers.enqueue(t)
+			st.tasks.enqueueNow(t)
 		case t.replaceAt != 0:
 			t.replaceAt = 0
 			st.tasks.expireUnreachable(t)

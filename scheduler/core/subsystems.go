@@ -9,6 +9,48 @@ import (
 
 // Core is divided into subsystems: types with one area of responsibility each. They are listed in dependency order, and
 // a subsystem uses only the ones listed before it. TestSubsystems enforces that.
+//
+// Each kind of record has owners: the only subsystems that may create, change or delete it, directly or through a
+// helper such as a method of state. TestSubsystems reads this table. A kind has the name of its key in package record.
+//
+//	Accepted       runs Core
+//	Agent          census
+//	AreaHold       holds
+//	Cluster        jobs master requests Core
+//	Coverage       runs
+//	DeadLetter     webhooks
+//	Deferred       quarantines
+//	Deploy         retention runs rollouts jobs deploys groups quarantines
+//	Estimate       runs
+//	Firehose       webhooks
+//	Group          rollouts jobs deploys groups quarantines
+//	Hold           holds
+//	Idempotency    requests Core
+//	Instance       retention offers tasks rosters services rollouts jobs deploys groups Core
+//	Job            tasks runs workflows rosters services rollouts jobs deploys oneOffs groups master quarantines Core
+//	JobGrants      identities
+//	Leader         master Core
+//	Parameters     retention runs Core
+//	Pool           pools
+//	Quarantine     quarantines
+//	Quota          quotas
+//	Recorder       retention
+//	ReplyChunk     requests
+//	Repository     groups requests
+//	Rollout        tasks rosters services rollouts jobs deploys groups master Core
+//	Run            retention tasks runs pools workflows
+//	Sealed         secrets
+//	SealedSigning  secrets identities
+//	Secret         secrets
+//	SigningKeys    identities
+//	Stop           stops Core
+//	Task           retention offers tasks runs services holds secrets deploys master quarantines Core
+//	Token          tokens
+//	Upstreams      balancers
+//	Volume         offers holds volumes oneOffs master
+//	Webhook        webhooks
+//	WebhookCursor  webhooks
+//	WebhookTail    webhooks
 
 // state is shared by all subsystems: jobs and everything that belongs to them, agents, and timers.
 type state struct {

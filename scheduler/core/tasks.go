@@ -272,3 +272,28 @@ func (ts *tasks) markUnready(t *task) {
 		ts.touch(t.job)
 	}
 }
+
+// enqueueNow ends the delay of a pending task.
+func (ts *tasks) enqueueNow(t *task) {
+	ts.editTask(t).NotBefore = 0
+	ts.offers.enqueue(t)
+}
+
+// recordRenewals records which tasks have stopped or resumed renewing their identity tokens.
+func (ts *tasks) recordRenewals(op ReportRenewals) {
+	for _, c := range op.Changes {
+		if t := ts.taskByID[c.Task]; t != nil && t.live() {
+			ts.editTask(t).TokensOverdue = c.Overdue
+		}
+	}
+}
+
+// recordAPIURLs records the URLs through which tasks reach the API.
+func (ts *tasks) recordAPIURLs(op ReportAPIURLs) {
+	for _, c := range op.Changes {
+		if t := ts.taskByID[c.Task]; t != nil && t.live() {
+			rec := ts.editTask(t)
+			rec.ApiUrls, rec.LostApiUrl = c.URLs, record.Optional(c.Lost)
+		}
+	}
+}

@@ -21,8 +21,7 @@ func (m *master) recordOutcome(t *task, r *api.Report) {
 	hasResult := r.Outcome != nil || r.Phase == api.PhaseEnd
 	hasOwnValues := t.run.rec.Values != nil && !t.run.rec.StaleValues
 	if values := reportedValues(r); values != nil || hasResult && hasOwnValues {
-		rec := m.editRun(t.run)
-		rec.Values, rec.StaleValues = values, false
+		m.runs.setValues(t.run, values)
 	}
 	if hasResult {
 		m.editTask(t).Outcome = outcomeRecord(r.Outcome)

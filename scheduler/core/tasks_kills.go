@@ -204,3 +204,9 @@ func (ts *tasks) forceKill(t *task) {
 		ts.call(t.forceKillCall())
 	}
 }
+
+// stopWithoutBlame stops a task for a reason that is not its own fault.
+func (ts *tasks) stopWithoutBlame(t *task, reason string) {
+	ts.editTask(t).Infrastructure = true
+	ts.stop(t, reason)
+}

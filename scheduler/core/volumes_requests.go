@@ -170,8 +170,7 @@ func (vs *volumes) abandon(v *volume, reason string) {
 	v.detach()
 	vs.emitVolume(v, "volume.abandoned", "is kept, but will not be used again: "+reason)
 	if t := vs.userOf(v); t != nil && !t.stopping() && !t.job.isOneOff() {
-		vs.editTask(t).Infrastructure = true // not its own fault
-		vs.tasks.stop(t, "its volume "+rec.Name+" was abandoned")
+		vs.tasks.stopWithoutBlame(t, "its volume "+rec.Name+" was abandoned")
 	}
 }
 

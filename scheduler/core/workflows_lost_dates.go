@@ -64,8 +64,7 @@ func (fs *workflows) recordSplit(j *job, t tiling) {
 		panic(err) // they were parsed before
 	}
 	if t.coverage != nil {
-		j.coverage = t.coverage
-		fs.put(record.CoverageKey(j.rec.Key), t.coverage)
+		fs.runs.setCoverage(j, t.coverage)
 	}
 }
 

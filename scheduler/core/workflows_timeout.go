@@ -61,16 +61,6 @@ func (f *workflowRun) timeoutAt() int64 {
 	return f.run.rec.StartedAt + f.graph.Spec.Timeout.Millis() + f.run.rec.CopyPause.GetTotal()
 }
 
-// noteChildEnd records whether a workflow's task ended in time, if its update arrives after the timeout.
-func (s *state) noteChildEnd(t *task, u *Update) {
-	if t.run.workflowTask() == nil {
-		return
-	}
-	if f := t.run.parent.workflow; f.graph.Spec.Timeout != 0 && s.now >= f.timeoutAt() {
-		s.editRun(t.run).EndedInTime = endedAt(u, s.wall())+s.behind < f.timeoutAt()
-	}
-}
-
 // hasEndedInTime reports whether all items of a task succeeded or failed before the timeout.
 func (f *workflowRun) hasEndedInTime(s *workflowTask) bool {
 	isLate := func(r *run) bool { return r.rec.EndedAt >= f.timeoutAt() && !r.rec.EndedInTime }
