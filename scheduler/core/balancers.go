@@ -62,7 +62,7 @@ type Announced struct{ Tasks []string }
 
 func (Announced) isInput() {}
 
-// routingOf returns the spec that defines how requests reach a task: the newest one of its generation.
+// routingOf returns the spec that defines how requests reach a task: the newest one of its version.
 func routingOf(t *task) *api.Spec { return cmp.Or(t.job.classOf(t.class.version()), t.class).spec }
 
 func balancerOf(t *task) *api.Balancer { return routingOf(t).Balancer }
@@ -72,7 +72,7 @@ func balancerOf(t *task) *api.Balancer { return routingOf(t).Balancer }
 func serves(t *task) bool {
 	j := t.job
 	if r := j.rollout; r != nil && r.switching && r.rec.Phase != phaseRollingBack {
-		return t.class.gen == r.deploy.class.gen
+		return t.class.version() == r.deploy.class.version()
 	}
 	return !t.isStandby()
 }

@@ -19,7 +19,7 @@ func (ro *rollouts) awaitTraffic(r *rollout) bool {
 		return false
 	}
 	isMisrouted := func(t *task) bool {
-		if t.class.gen == j.target().class.gen {
+		if t.class.version() == j.target().class.version() {
 			return t.rec.Ready && t.upstream != upstreamAdded
 		}
 		return t.stopping() && t.mayGetRequests()

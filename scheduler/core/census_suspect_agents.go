@@ -48,7 +48,7 @@ func (s *state) observeEnd(t *task) {
 func (s *state) observeOutcome(t *task, failed bool) {
 	agent := t.rec.Agent
 	s.placer.NoteOutcome(agent, failed)
-	work := suspect.Work{Job: t.rec.Job, Version: t.class.gen, Group: t.rec.Group}
+	work := suspect.Work{Job: t.rec.Job, Version: t.class.generation, Group: t.rec.Group}
 	isRelevant := s.suspicion.tracker.Observe(suspect.Outcome{Work: work, Agent: agent, At: s.now, Failed: failed})
 	if isRelevant || s.suspicion.agents[agent] {
 		s.scheduleReview()

@@ -146,7 +146,7 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		if isInPlaceChange(j.target(), p.Unit) && maps.Equal(d.rec.Secrets, j.target().rec.Secrets) &&
 			!ds.changesMirror(p.Unit) && !j.isMixed() {
 			d.rec.Kind, d.rec.Generation = record.DeployKind_DEPLOY_KIND_IN_PLACE, j.target().rec.TaskGeneration()
-			d.class.gen = d.rec.Generation
+			d.class.generation = d.rec.Generation
 		}
 		old, rollout.Resumed = j.target().class.spec, op.Resume && j.rec.Paused
 		rollout.ScaleBefore = j.snapshotScale()

@@ -19,9 +19,9 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 	case j.target().rec.AwaitsBefore():
 		return Result{}, rejectUnprepared(j.target())
 	}
-	if number, gen := j.newerVolumes(); gen != 0 {
+	if number, version := j.newerVolumes(); version != 0 {
 		return Result{}, conflict("a bounce would start deploy %d on the volumes of instance %d, which deploy %d has "+
-			"opened: deploy the version that %s should run, or roll it back", j.rec.Deploy, number, gen, j.rec.Key)
+			"opened: deploy the version that %s should run, or roll it back", j.rec.Deploy, number, version, j.rec.Key)
 	}
 	if op.Message == "" {
 		op.Message = "bounce"

@@ -55,7 +55,7 @@ func (h *holds) cancelMoves(m *hostHold) {
 			continue
 		}
 		h.touch(t.job)
-		next := t.job.slot(t.rec.Instance).onGen(t.class.gen)
+		next := t.job.slot(t.rec.Instance).onVersion(t.class.version())
 		if t.rec.MustRestart || (next != t && next.launched()) {
 			continue
 		}

@@ -33,12 +33,12 @@ func (s *state) tallyInstances(j *job, resumes bool) instanceTally {
 	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n)}
 	for position := range n {
 		switch number := j.rec.InstanceAt(position); {
-		case j.isReadyOn(number, cl.gen):
+		case j.isReadyOn(number, cl.version()):
 			tally.ready++
 		case !resumes && s.isDamaged(j, number):
 			tally.damaged = append(tally.damaged, number)
 		default:
-			t := j.slot(number).onGen(cl.gen)
+			t := j.slot(number).onVersion(cl.version())
 			tally.add(t, cl, s.isCrashLooping(t))
 		}
 	}
@@ -74,7 +74,7 @@ func (c instanceTally) isComplete() bool {
 // version has succeeded, and the instance has served it, or is not one that the spec asks for.
 func (s *state) isDamaged(j *job, number uint32) bool {
 	slot, cl := j.slot(number), j.target().class
-	if cl.version() != j.stableVersion() || slot.onOtherGen(cl.gen) != nil {
+	if cl.version() != j.stableVersion() || slot.onOtherVersion(cl.version()) != nil {
 		return false
 	}
 	state := slot.state()

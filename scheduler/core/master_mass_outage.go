@@ -133,7 +133,7 @@ func (s *state) isSparedByOutage(t *task) bool {
 	}
 	r := t.job.rollout
 	// A deploy stops an old per-agent task when its turn comes, but it would wait for a new one.
-	holdsUpDeploy := r != nil && !r.rec.Paused && t.class.gen == t.job.target().class.gen
+	holdsUpDeploy := r != nil && !r.rec.Paused && t.class.version() == t.job.target().class.version()
 	isIrreplaceable := t.job.isPerAgent() && !holdsUpDeploy && !t.draining
 	return isIrreplaceable || s.lacksAgentsInOutage(t.job)
 }
@@ -165,7 +165,7 @@ func (o *offers) isHeldForReturn(t *task) bool {
 	}
 	return slices.ContainsFunc(t.job.slot(t.rec.Instance).presumedLost, func(lost *task) bool {
 		mayStillServe := lost.rec.Waits.GetWasServing() && !lost.isStandby()
-		return lost.class.gen == t.class.gen || mayStillServe
+		return lost.class.version() == t.class.version() || mayStillServe
 	})
 }
 
@@ -212,13 +212,13 @@ func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason)
 // isOutageBeyondDeploy reports whether an outage has taken all agents of a per-agent service, including one that its
 // deploy had not reached, or had finished with. Its version is then not the cause.
 func (s *state) isOutageBeyondDeploy(r *rollout) bool {
-	j, gen := r.job, r.deploy.class.gen
+	j, version := r.job, r.deploy.class.version()
 	if s.cluster.Outage == nil || s.placer.FitsConnectedAgent(r.deploy.class.placing) {
 		return false
 	}
 	return j.hasLiveTask(func(t *task) bool {
 		slot := j.slot(t.rec.Instance)
-		isUnreached := slot.onGen(gen) == nil && slot.state().RanIn < r.deploy.rec.Number
-		return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() && (isUnreached || t.class.gen == gen)
+		isUnreached := slot.onVersion(version) == nil && slot.state().RanIn < r.deploy.rec.Number
+		return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() && (isUnreached || t.class.version() == version)
 	})
 }

@@ -59,7 +59,7 @@ func (s *state) confirmRunning(t *task, until, wait int64) (due int64) {
 // replacesStable reports whether a task belongs to a deploy that is to replace a successful one.
 func (t *task) replacesStable() bool {
 	r := t.job.rollout
-	return r != nil && t.class.gen == r.deploy.class.gen && t.job.rec.Stable != 0
+	return r != nil && t.class.version() == r.deploy.class.version() && t.job.rec.Stable != 0
 }
 
 // awaitListSince requests a list of agents if nothing shows that a task's agent was connected since a time, and reports
@@ -76,7 +76,7 @@ func (s *state) awaitListSince(t *task, since int64) bool {
 // confirmBake is confirmRunning for the ready tasks of a deploy's first n instances.
 func (ro *rollouts) confirmBake(r *rollout, step steps.Step, until int64) (due int64) {
 	for number := range r.instancesOf(step) {
-		switch t := r.job.slot(number).ready(r.deploy.class.gen); {
+		switch t := r.job.slot(number).ready(r.deploy.class.version()); {
 		case t == nil:
 		case ro.isReported(t):
 			due = max(due, ro.confirmRunning(t, until, resendTime))

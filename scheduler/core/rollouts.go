@@ -141,9 +141,9 @@ func (ro *rollouts) describeProgress(r *rollout) string {
 	if r.rec.Phase == phaseRollingBack {
 		return fmt.Sprintf("it is rolling back to deploy %d", r.rec.Back)
 	}
-	n, gen := 0, r.deploy.class.gen
+	n, version := 0, r.deploy.class.version()
 	for i := range r.job.slots {
-		if r.job.isReadyOn(uint32(i), gen) {
+		if r.job.isReadyOn(uint32(i), version) {
 			n++
 		}
 	}

@@ -4,15 +4,16 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
 // The endpoints of a blue-green deploy switch only to a set that can serve, unless the other one serves no better.
 
-// countReady counts how many of the first n instances have a ready task of a generation.
-func (j *job) countReady(gen uint32, n int) (ready int) {
+// countReady counts how many of the first n instances have a ready task of a version.
+func (j *job) countReady(version reconcile.Version, n int) (ready int) {
 	for i := range n {
-		if j.slot(j.rec.InstanceAt(i)).ready(gen) != nil {
+		if j.slot(j.rec.InstanceAt(i)).ready(version) != nil {
 			ready++
 		}
 	}
@@ -30,24 +31,24 @@ func (r *rollout) oldSetSize() int { return steps.OldSetSize(r.job.rec, r.rec) }
 // those that its availability requires and at least one, but no more than the new set has.
 func (ro *rollouts) countOldSet(r *rollout) (ready, needed int) {
 	j, prev, size := r.job, r.fallback().class, r.oldSetSize()
-	serving := j.countReady(r.deploy.class.gen, int(j.rec.Instances))
+	serving := j.countReady(r.deploy.class.version(), int(j.rec.Instances))
 	if r.awaitsSwitchBack() && !j.rec.Paused {
 		unready, restarting := ro.countRecovering(r)
 		serving = max(serving+unready, min(restarting, 1))
 	}
 	serving += j.countUnconfirmedEndpoints()
 	required := max(prev.spec.Keeps(size), 1)
-	return j.countReady(prev.gen, size), min(required, size, serving)
+	return j.countReady(prev.version(), size), min(required, size, serving)
 }
 
 // countRecovering counts the instances of the set that has the endpoints which may soon serve again.
 func (ro *rollouts) countRecovering(r *rollout) (unready, restarting int) {
-	gen := r.deploy.class.gen
+	version := r.deploy.class.version()
 	for instance := range r.job.rec.Instances {
-		switch t := r.job.slot(instance).onGen(gen); {
+		switch t := r.job.slot(instance).onVersion(version); {
 		case t == nil:
 			restarting++
-		case r.job.isReadyOn(instance, gen), ro.services.isBroken(t):
+		case r.job.isReadyOn(instance, version), ro.services.isBroken(t):
 		case t.rec.IsUnready():
 			unready++
 		default:
@@ -89,7 +90,7 @@ func (ro *rollouts) checkOldSet(r *rollout, n int) {
 	}
 	j.stopWait = validText(strings.TrimSuffix(fmt.Sprintf(
 		"deploy %d keeps serving, since deploy %d has too few ready instances (%d, and it needs %d): %s",
-		r.deploy.rec.Number, r.rec.Back, ready, needed, ro.describeUnready(r, prev.gen, n, unexplained)), ": "))
+		r.deploy.rec.Number, r.rec.Back, ready, needed, ro.describeUnready(r, prev.version(), n, unexplained)), ": "))
 	if r.hasPendingOldTask() {
 		j.stopWait += "; if both sets do not fit, deploy the old spec with `strategy: rolling` and --replace"
 	}
@@ -99,7 +100,7 @@ func (ro *rollouts) checkOldSet(r *rollout, n int) {
 func (r *rollout) hasPendingOldTask() bool {
 	old := r.fallback().class
 	for position := range r.oldSetSize() {
-		if t := r.job.slot(r.job.rec.InstanceAt(position)).onGen(old.gen); t != nil && !t.launched() {
+		if t := r.job.slot(r.job.rec.InstanceAt(position)).onVersion(old.version()); t != nil && !t.launched() {
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 )
 
 const (
@@ -23,7 +24,7 @@ func (c *storageCluster) reportReady(deploy uint32, passes bool, instances ...ui
 		}
 	}
 	for _, i := range instances {
-		t := j.slot(i).onGen(deploy)
+		t := j.slot(i).onVersion(reconcile.Version(deploy))
 		if t == nil {
 			continue
 		}
@@ -70,7 +71,7 @@ func TestBlueGreen_RollbackWaitsForTheOldSet(t *testing.T) {
 	c := withUnreadyOldSet(t)
 	c.failOver()
 	c.run(5)
-	c.crash(c.core.jobByKey[frontend].slot(0).onGen(2).rec)
+	c.crash(c.core.jobByKey[frontend].slot(0).onVersion(2).rec)
 	c.reportReady(2, true)
 	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
 	c.reportReady(1, true)
@@ -116,7 +117,7 @@ func TestBlueGreen_RollbackRestartsTheOldSet(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.deployChecked(1, 1, blueGreen)
 	c.deployChecked(2, 1, blueGreen)
-	c.crash(c.core.jobByKey[frontend].slot(0).onGen(1).rec)
+	c.crash(c.core.jobByKey[frontend].slot(0).onVersion(1).rec)
 	c.must(RollBack{Job: frontend})
 	require.Equal(t, []uint32{2}, c.endpoints())
 	c.reportReady(1, true)

@@ -59,7 +59,7 @@ func (ro *rollouts) awaitsLostAgent(j *job) bool {
 		return false
 	}
 	isWaiting := func(s *slot) bool {
-		return s.ready(j.target().class.gen) == nil && slices.ContainsFunc(s.live, ro.isAway)
+		return s.ready(j.target().class.version()) == nil && slices.ContainsFunc(s.live, ro.isAway)
 	}
 	wanted := j.slots[:min(len(j.slots), int(j.rec.Instances))]
 	if !slices.ContainsFunc(wanted, isWaiting) || ro.hasFailingTask(j) {
@@ -81,7 +81,7 @@ func (s *state) isAway(t *task) bool {
 // hasFailingTask reports whether a task of the job's version is not ready, and may be to blame for that itself.
 func (ro *rollouts) hasFailingTask(j *job) bool {
 	return slices.ContainsFunc(j.slots, func(s *slot) bool {
-		t := s.onGen(j.target().class.gen)
+		t := s.onVersion(j.target().class.version())
 		switch health, _ := ro.healthOf(t); {
 		case health == instance.Missing, health == instance.Healthy:
 			return false
@@ -117,7 +117,7 @@ func (ro *rollouts) hasEvictedInstance(j *job) bool {
 // isOutgoing reports whether a task is stopping, and is of another version than the job's or was stopped for one.
 func (t *task) isOutgoing() bool {
 	wasUpdated := t.rec.Successor != 0 && !t.wasRestarted()
-	return t.stopping() && (wasUpdated || t.class.gen != t.job.target().class.gen)
+	return t.stopping() && (wasUpdated || t.class.version() != t.job.target().class.version())
 }
 
 // awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.

@@ -23,7 +23,7 @@ func (t *task) countsForDeploy() bool {
 	if r == nil || r.deploy.rec.State != deployInProgress {
 		return false
 	}
-	return t.run == nil && t.class.gen == r.deploy.class.gen && !t.stopping()
+	return t.run == nil && t.class.version() == r.deploy.class.version() && !t.stopping()
 }
 
 // Limits of Rollout.sidecar_failures: its entries, and the bytes of each.

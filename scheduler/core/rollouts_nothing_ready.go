@@ -45,13 +45,13 @@ func (ro *rollouts) watchOldVersion(j *job) (isDown bool) {
 
 // findOldTasks returns the tasks of other versions than the job's that are not stopping, unless one of them is ready.
 func (j *job) findOldTasks() (unready []*task, hasReady bool) {
-	target := j.target().class.gen
+	target := j.target().class.version()
 	for number, s := range j.slots {
-		if gen, isSteady := j.steadyOn(uint32(number)); isSteady && gen == target {
+		if version, isSteady := j.steadyOn(uint32(number)); isSteady && version == target {
 			continue
 		}
 		for t := range s.withPresumedLost {
-			if t.class.gen == target || t.stopping() {
+			if t.class.version() == target || t.stopping() {
 				continue
 			}
 			if t.rec.Ready || t.rec.Proven || t.rec.IsUnconfirmedEndpoint() {

@@ -46,7 +46,7 @@ func (ro *rollouts) pauseRollout(j *job) {
 
 // endPausedRollback ends the rollback of a paused job, which has no running instances to roll back.
 func (ro *rollouts) endPausedRollback(r *rollout) {
-	ro.settleThrough(r.job, r.deploy.class.gen)
+	ro.settleThrough(r.job, r.deploy.class.version())
 	ro.endDeploy(r.job, r.deploy, r.rec.Outcome, r.rec.Cause+resumeHint(r.rec.Back))
 }
 

@@ -43,7 +43,7 @@ func (ds *deploys) prepareInstances(j *job, d *deploy, rec *record.Rollout) {
 // when a change of constraints or of per_agent has proven itself; a rollback takes the task back.
 func (j *job) outlastsInstance(t *task) bool {
 	target := j.target().class
-	if j.inProgress() == nil || j.rec.Paused || !t.isEstablished() || t.rec.Replace || t.class.gen == target.gen {
+	if j.inProgress() == nil || j.rec.Paused || !t.isEstablished() || t.rec.Replace || t.class.version() == target.version() {
 		return false
 	}
 	// With limits or a fixed port, the task would be in the way of ordinary instances.
@@ -162,7 +162,7 @@ func (ro *rollouts) coverageNote(r *rollout) string {
 	}
 	var missing []uint32
 	for instance := range r.rec.Skipped {
-		if j.slot(instance).ready(r.deploy.class.gen) == nil {
+		if j.slot(instance).ready(r.deploy.class.version()) == nil {
 			missing = append(missing, instance)
 		}
 	}
@@ -180,7 +180,7 @@ func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
 		return false
 	}
 	if s.agent == "" {
-		return s.onOtherGen(r.fallback().class.gen) == nil && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
+		return s.onOtherVersion(r.fallback().class.version()) == nil && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
 	}
 	t := s.blockedByAgent()
 	if t == nil || s.serving() != nil || !sv.mesos.subscribed ||
@@ -205,7 +205,7 @@ func (sv *services) isExempt(r *rollout, p *phase, position int) bool {
 	if r.isOutOfRetries(instance) { // if that fails the deploy, it must not stop another instance first
 		return p.toleratesFailures
 	}
-	isReached := p.members.Has(position) || s.onGen(p.next.gen) != nil
+	isReached := p.members.Has(position) || s.onVersion(p.next.version()) != nil
 	return !isReached && !sv.awaitsReturn(s)
 }
 
@@ -222,7 +222,7 @@ func (r *rollout) toleratesFailures(n int) bool {
 // its machine down. Its instance leaves with the agent, so nothing else would keep the deploy from taking the next.
 func (ro *rollouts) countLostAgent(t *task) {
 	r := t.job.inProgress()
-	if r == nil || t.job.isRollingBack() || r.deploy.rec.IsInPlace() || t.class.gen != r.deploy.class.gen {
+	if r == nil || t.job.isRollingBack() || r.deploy.rec.IsInPlace() || t.class.version() != r.deploy.class.version() {
 		return
 	}
 	wasStarting := t.rec.Pin != "" && t.rec.Started && t.rec.ReadyAt == 0 && !t.draining

@@ -49,11 +49,11 @@ func lastFailure(r *rollout, instance uint32) string {
 	if problem := r.rec.SidecarFailures[instance]; problem != "" {
 		return problem
 	}
-	if t := r.job.slot(instance).onGen(r.deploy.class.gen); t != nil && r.job.upstreams != nil &&
+	if t := r.job.slot(instance).onVersion(r.deploy.class.version()); t != nil && r.job.upstreams != nil &&
 		t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t) {
 		return "its load balancer did not register it: " + r.job.upstreams.rec.LastResponse
 	}
-	if t := r.job.slot(instance).lastOn(r.deploy.class.gen); t != nil {
+	if t := r.job.slot(instance).lastOn(r.deploy.class.version()); t != nil {
 		return t.rec.Message
 	}
 	return "its tasks are no longer kept"

@@ -125,7 +125,7 @@ func (sv *services) isUntouchedAndDown(r *rollout, s *slot) bool {
 
 // isBack reports whether a rollback has nothing more to do for an instance.
 func (r *rollout) isBack(instance uint32) bool {
-	return r.job.isReadyOn(instance, r.fallback().class.gen) || r.isUntouchedAndUnready(r.job.slot(instance))
+	return r.job.isReadyOn(instance, r.fallback().class.version()) || r.isUntouchedAndUnready(r.job.slot(instance))
 }
 
 // checkRollback records the progress of a rollback, and ends it once all instances are back.
@@ -159,7 +159,7 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 			reason += ", except: " + ro.describeBlocked(r.job, behind)
 		}
 		reason = strings.Join(append([]string{reason}, ro.dataWarnings(r.deploy, prev)...), "; ")
-		ro.settleThrough(r.job, r.deploy.class.gen)
+		ro.settleThrough(r.job, r.deploy.class.version())
 		ro.endDeploy(r.job, r.deploy, r.rec.Outcome, reason)
 		return
 	}
@@ -169,7 +169,7 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 // isUntouchedAndUnready reports whether an instance has only its task from before the deploy, whose readiness check
 // fails. A rollback cannot repair that, so it does not wait for it.
 func (r *rollout) isUntouchedAndUnready(s *slot) bool {
-	t := s.onGen(r.fallback().class.gen)
+	t := s.onVersion(r.fallback().class.version())
 	return t != nil && s.countActive() == 1 && t.rec.CreatedAt <= r.deploy.rec.CreatedAt &&
 		(t.rec.IsUnready() || t.rec.GetReadyCheck() != "") && !s.isLeftover(t)
 }
@@ -190,7 +190,7 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	}
 	wait := r.job.stopWait
 	if wait == "" {
-		wait = ro.describeUnready(r, r.fallback().class.gen, n, ro.offers.explainTask)
+		wait = ro.describeUnready(r, r.fallback().class.version(), n, ro.offers.explainTask)
 	}
 	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; the rollback to deploy %d made no progress for %s: %s",
 		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+wait, "; ")))
@@ -211,7 +211,7 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 		if _, isSteady := j.steadyOn(uint32(number)); isSteady {
 			continue
 		}
-		t := s.onGen(j.target().class.gen)
+		t := s.onVersion(j.target().class.version())
 		if t == nil || t.rec.RunningAt != 0 {
 			continue
 		}

@@ -38,13 +38,13 @@ func (r *rollout) judgesSidecars() bool {
 	if len(d.class.spec.Sidecars) == 0 || !movesForward {
 		return false
 	}
-	return r.fallback() != nil && r.fallback().class.gen != d.class.gen
+	return r.fallback() != nil && r.fallback().class.version() != d.class.version()
 }
 
 // isJudged reports whether the task's sidecars matter to a deploy in progress.
 func (t *task) isJudged() bool {
 	r := t.job.rollout
-	return r != nil && t.class.gen == r.deploy.class.gen && r.judgesSidecars()
+	return r != nil && t.class.version() == r.deploy.class.version() && r.judgesSidecars()
 }
 
 func (t *task) judgedSidecars() []api.Sidecar {
@@ -141,7 +141,7 @@ func (ro *rollouts) checkSidecars(r *rollout, step steps.Step) bool {
 	}
 	hasPassed, hasProof, hasCrashed := false, false, false
 	for instance := range r.instancesOf(step) {
-		t := r.job.slot(instance).ready(r.deploy.class.gen)
+		t := r.job.slot(instance).ready(r.deploy.class.version())
 		if t == nil || r.isOutOfRetries(instance) {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
@@ -203,7 +204,7 @@ func (ro *rollouts) switchBalancer(r *rollout, n int) bool {
 	}
 	r.switching = true
 	for i := range n {
-		if t := r.job.slot(uint32(i)).ready(r.deploy.class.gen); t != nil && t.upstream != upstreamAdded {
+		if t := r.job.slot(uint32(i)).ready(r.deploy.class.version()); t != nil && t.upstream != upstreamAdded {
 			return false
 		}
 	}
@@ -240,7 +241,7 @@ func (ro *rollouts) enrolMoved(r *rollout, n int) {
 	for position := range n {
 		number := r.job.rec.InstanceAt(position)
 		i, isListed := slices.BinarySearch(r.rec.Early, number)
-		if !isListed && !members.Has(position) && r.job.slot(number).onGen(r.deploy.class.gen) != nil {
+		if !isListed && !members.Has(position) && r.job.slot(number).onVersion(r.deploy.class.version()) != nil {
 			ro.editRollout(r).Early = slices.Insert(slices.Clone(r.rec.Early), i, number)
 		}
 	}
@@ -266,18 +267,18 @@ func (r *rollout) takeoverReason() string {
 func (ro *rollouts) notReadyReason(r *rollout, step steps.Step) string {
 	for instance := range r.instancesOf(step) {
 		if !ro.isStable(r, instance) {
-			return ro.services.describeInstance(r, r.deploy.class.gen, instance, r.job.stopWait, ro.offers.explainTask)
+			return ro.services.describeInstance(r, r.deploy.class.version(), instance, r.job.stopWait, ro.offers.explainTask)
 		}
 	}
 	return "the service has no instances"
 }
 
-// describeUnready describes the first instance whose task of a generation is not ready, "" if there is none.
-func (ro *rollouts) describeUnready(r *rollout, gen uint32, n int, explain func(*task) string) string {
+// describeUnready describes the first instance whose task of a version is not ready, "" if there is none.
+func (ro *rollouts) describeUnready(r *rollout, version reconcile.Version, n int, explain func(*task) string) string {
 	for i := range n {
 		instance := r.job.rec.InstanceAt(i)
-		if s := r.job.slot(instance); s.onGen(gen) != nil && s.ready(gen) == nil {
-			return ro.services.describeInstance(r, gen, instance, "", explain)
+		if s := r.job.slot(instance); s.onVersion(version) != nil && s.ready(version) == nil {
+			return ro.services.describeInstance(r, version, instance, "", explain)
 		}
 	}
 	return ""
@@ -303,7 +304,7 @@ func (ro *rollouts) reopenStep(r *rollout, step steps.Step, stable int) {
 // hasFaltered reports whether the deploy's task of an instance has stopped being ready by its own fault.
 func (r *rollout) hasFaltered(number uint32) bool {
 	s := r.job.slot(number)
-	t := s.find(func(t *task) bool { return t.class.gen == r.deploy.class.gen && t.rec.ReadyAt != 0 })
+	t := s.find(func(t *task) bool { return t.class.version() == r.deploy.class.version() && t.rec.ReadyAt != 0 })
 	switch {
 	case t == nil:
 		return s.state().Served == r.deploy.class.version() && s.state().Exit == instance.Crashed
@@ -339,7 +340,7 @@ func (ro *rollouts) recordProgress(r *rollout, stable, target int) {
 
 // isStable reports whether the deploy step no longer waits for an instance: it is ready, or excused.
 func (ro *rollouts) isStable(r *rollout, instance uint32) bool {
-	return r.job.isReadyOn(instance, r.deploy.class.gen) || r.isOutOfRetries(instance) ||
+	return r.job.isReadyOn(instance, r.deploy.class.version()) || r.isOutOfRetries(instance) ||
 		ro.isBeyondCapacity(r, instance) || ro.excusesDamage(r, instance)
 }
 
@@ -350,5 +351,5 @@ func (ro *rollouts) isBeyondCapacity(r *rollout, instance uint32) bool {
 		return false
 	}
 	s := r.job.slot(instance)
-	return s.onGen(r.deploy.class.gen) != nil && ro.services.isUnplaced(r, s)
+	return s.onVersion(r.deploy.class.version()) != nil && ro.services.isUnplaced(r, s)
 }

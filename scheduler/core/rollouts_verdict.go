@@ -12,7 +12,7 @@ import (
 
 // works reports whether an instance is ready on the deploy's version, and no sidecar has failed it.
 func (r *rollout) works(number uint32) bool {
-	return r.job.isReadyOn(number, r.deploy.class.gen) && r.rec.SidecarFailures[number] == ""
+	return r.job.isReadyOn(number, r.deploy.class.version()) && r.rec.SidecarFailures[number] == ""
 }
 
 func (r *rollout) hasReadyInstance(step steps.Step) bool {
@@ -78,7 +78,7 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 	if r.isBlueGreen() {
 		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
 	}
-	ro.settleThrough(j, d.class.gen)
+	ro.settleThrough(j, d.class.version())
 	if !r.isBlueGreen() || *r.policy.Keep == 0 {
 		ro.endDeploy(j, d, deploySucceeded, reason)
 		return
@@ -96,7 +96,7 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 // toleranceNote describes an instance that a successful deploy has given up on.
 func (r *rollout) toleranceNote(number uint32) string {
 	note := fmt.Sprintf("instance %d keeps failing, which is tolerated: %s", number, lastFailure(r, number))
-	if old := r.job.slot(number).onOtherGen(r.deploy.class.gen); old != nil && !r.isBlueGreen() {
+	if old := r.job.slot(number).onOtherVersion(r.deploy.class.version()); old != nil && !r.isBlueGreen() {
 		note += fmt.Sprintf("; it still runs deploy %d", old.rec.Deploy)
 	}
 	return note

@@ -164,7 +164,7 @@ func (c *storageCluster) crashNewProxies(period int64) {
 	for range seconds {
 		c.run(1)
 		for _, s := range c.core.jobByKey[frontend].slots {
-			t := s.onGen(2)
+			t := s.onVersion(2)
 			if t == nil || t.rec.RunningAt == 0 {
 				continue
 			}

@@ -125,7 +125,7 @@ func (rs *rosters) keeps(j *job, s *slot, member bool) bool {
 		isThere := func(t *task) bool { return t.launched() && t.rec.Agent == s.agent }
 		return member && (slices.ContainsFunc(s.live, isThere) || rs.mesos.recovered[s.agent])
 	case placement.Unsupported: // a running task proves the report wrong
-		t := s.onGen(cl.gen)
+		t := s.onVersion(cl.version())
 		return t != nil && t.launched()
 	}
 	return false
@@ -135,7 +135,7 @@ func (rs *rosters) keeps(j *job, s *slot, member bool) bool {
 // They are from a time when the service was not per-agent.
 func (rs *rosters) stopMisplaced(j *job, s *slot) {
 	misplaced := func(t *task) bool {
-		return cmp.Or(t.rec.Agent, t.rec.Pin) != s.agent && (!t.launched() || t.class.gen == j.target().class.gen)
+		return cmp.Or(t.rec.Agent, t.rec.Pin) != s.agent && (!t.launched() || t.class.version() == j.target().class.version())
 	}
 	for t := s.find(misplaced); t != nil; t = s.find(misplaced) {
 		rs.tasks.stop(t, "the job is per-agent, and this instance belongs to another agent")

@@ -76,7 +76,7 @@ func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 		sv.cancelReplace(sv.taskByID[stop.Other])
 	}
 	// The deploy waits for this instance again, which is not its fault.
-	isSetback := stop.Cause == reconcile.Marked && t.draining && t.class.gen == t.job.target().class.gen
+	isSetback := stop.Cause == reconcile.Marked && t.draining && t.class.version() == t.job.target().class.version()
 	if r := t.job.inProgress(); r != nil && isSetback && !r.rec.IsBefore() {
 		sv.editRollout(r).ProgressAt = sv.now
 	}
@@ -145,8 +145,8 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		Instance: instance, Attempt: s.attempts + 1, Priority: sv.priority(cl.job, int32(cl.spec.Priority)),
 		Pin: s.agent, Sole: isBetweenVersions && s.newest() == nil,
 	}
-	isMove := s.rebalanced(cl.gen) != nil // it has one attempt, and its own backoff
-	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent && !isMove {
+	isMove := s.rebalanced(cl.version()) != nil // it has one attempt, and its own backoff
+	if last := s.previousAttempt(cl.version()); last != nil && last.rec.Pin == s.agent && !isMove {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
 		last.handOver(rec)
 		hidesCrash := last.wasExcused() && last.rec.QuickFailures > 0 && !last.rec.FollowsLoss
@@ -155,7 +155,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		sv.checkCrashLoop(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)
 	}
-	if lost := s.presumedLostOn(cl.gen); lost != nil && lost == s.predecessor() {
+	if lost := s.presumedLostOn(cl.version()); lost != nil && lost == s.predecessor() {
 		if turn := sv.reserveReplacement(); turn > sv.now {
 			rec.NotBefore = turn
 		}

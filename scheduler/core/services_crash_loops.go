@@ -76,7 +76,7 @@ func (sv *services) inheritFailures(next *record.Task, cl *class, s *slot) {
 	if last == nil {
 		return
 	}
-	if last.class.gen == cl.gen {
+	if last.class.version() == cl.version() {
 		next.Restarts = last.rec.Restarts
 		if !last.stopping() && (!last.live() || last.rec.State == taskUnreachable) {
 			next.Restarts++

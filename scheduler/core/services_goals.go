@@ -50,7 +50,7 @@ func (cl *class) version() reconcile.Version {
 	if cl == nil {
 		return reconcile.None
 	}
-	return reconcile.Version(cl.gen)
+	return reconcile.Version(cl.generation)
 }
 
 // goalOf returns the versions that the instance at a position should run.
@@ -63,7 +63,7 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 	if p.next != nil {
 		goal.Next, goal.Turn = p.next.version(), p.turnOf(position)
 	}
-	hasBegun := p.next != nil && s.onGen(p.next.gen) != nil
+	hasBegun := p.next != nil && s.onVersion(p.next.version()) != nil
 	if p.isRollback && hasBegun {
 		goal.Turn = reconcile.Now
 	}
@@ -83,7 +83,7 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		// The version that has served restarts, since the new one may never become ready.
 		if old := state.BeforeItsTurn(j.stableVersion()); old == state.Served && !r.beganPaused() {
 			goal.Current = j.ifRestartable(old)
-		} else if s.onGen(uint32(old)) != nil && sv.isTooLarge(p) {
+		} else if s.onVersion(old) != nil && sv.isTooLarge(p) {
 			goal.Current = old
 		}
 	default:
@@ -108,13 +108,13 @@ func (sv *services) isTooLarge(p *phase) bool {
 func (r *rollout) hasLostTurn(p *phase, position int) bool {
 	number := r.job.rec.InstanceAt(position)
 	s := r.job.slot(number)
-	if p.next == nil || p.isRollback || s.ready(p.next.gen) != nil {
+	if p.next == nil || p.isRollback || s.ready(p.next.version()) != nil {
 		return false
 	}
 	if p.toleratesFailures && r.isOutOfRetries(number) && !r.rec.Skipped[number] {
 		return true
 	}
-	t := s.onGen(p.next.gen)
+	t := s.onVersion(p.next.version())
 	isQueued := t != nil && !t.launched()
 	return p.isCanary && isQueued && !p.members.Has(position)
 }
@@ -126,11 +126,11 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	if target.rec.State == deploySucceeded && !target.class.isStateful() { // with volumes, it would never start
 		goal.Next = target.class.version()
 	}
-	switch incumbent, other := s.incumbent(), s.onOtherGen(target.class.gen); {
+	switch incumbent, other := s.incumbent(), s.onOtherVersion(target.class.version()); {
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
 	case target.rec.State == deploySuperseded:
-		if old := state.BeforeItsTurn(j.stableVersion()); s.onGen(uint32(old)) != nil {
+		if old := state.BeforeItsTurn(j.stableVersion()); s.onVersion(old) != nil {
 			goal.Current = old
 		} else {
 			goal.Current = j.ifRestartable(old)
@@ -163,14 +163,14 @@ func (j *job) hasFailedRollback() bool {
 // returns nil if the instance has to wait for that.
 func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 	r := j.rollout
-	if s.agent == "" && r.adds(position) && s.onOtherGen(r.deploy.class.gen) == nil {
+	if s.agent == "" && r.adds(position) && s.onOtherVersion(r.deploy.class.version()) == nil {
 		return nil
 	}
 	old := j.classOf(s.state().BeforeItsTurn(j.stableVersion()))
 	if old == nil {
 		old = cmp.Or(j.deploy(r.deploy.rec.From), r.deploy).class
 	}
-	if s.agent == "" || s.onGen(old.gen) != nil {
+	if s.agent == "" || s.onVersion(old.version()) != nil {
 		return old
 	}
 	isEligible := sv.placer.Eligibility(old.placing, s.agent) >= placement.Retained

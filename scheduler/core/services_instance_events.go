@@ -49,7 +49,7 @@ func (s *state) recordInstanceReady(t *task) {
 	}
 	j, number := t.job, t.rec.Instance
 	// That is progress even ahead of the instance's step, which does not count it.
-	hasMoved := j.slot(number).record() != nil && j.slot(number).record().Served != t.class.gen
+	hasMoved := j.slot(number).record() != nil && j.slot(number).record().Served != t.class.generation
 	if hasMoved && t.countsForDeploy() {
 		s.editRollout(j.rollout).ProgressAt = s.now
 	}
@@ -76,7 +76,7 @@ func (s *state) recordInstanceEnd(t *task) {
 	}
 	s.applyToInstance(t.job, t.rec.Instance, events...)
 	s.startPlaceExpiry(t)
-	if t.job.slot(t.rec.Instance).onGen(t.class.gen) != nil { // otherwise that is left to the start of the next task
+	if t.job.slot(t.rec.Instance).onVersion(t.class.version()) != nil { // otherwise that is left to the start of the next task
 		s.keepPlaceOfCrashed(t)
 	}
 }
@@ -121,7 +121,7 @@ func (t *task) exit() instance.Exit {
 // moved, or its replacement has been tried and is not ready. After any other end, the instance rolls back.
 func (t *task) awaitsRollback() bool {
 	j := t.job
-	isRolledBack := t.class.gen > j.rec.SettledThrough && (j.isRollingBack() || j.hasFailedRollback())
+	isRolledBack := t.class.generation > j.rec.SettledThrough && (j.isRollingBack() || j.hasFailedRollback())
 	if !isRolledBack {
 		return false
 	}
@@ -129,7 +129,7 @@ func (t *task) awaitsRollback() bool {
 		return j.isRollingBack()
 	}
 	wasTried := func(next *task) bool {
-		isReplacement := next.class.gen == j.target().class.gen && next.rec.ReadyAt == 0
+		isReplacement := next.class.version() == j.target().class.version() && next.rec.ReadyAt == 0
 		return isReplacement && (next.launched() || next.rec.Restarts > 0)
 	}
 	return t.hasServed() && slices.ContainsFunc(j.slot(t.rec.Instance).live, wasTried)
@@ -143,10 +143,10 @@ func (j *job) settled() instance.Settled {
 	return instance.Settled{Through: reconcile.Version(j.rec.SettledThrough)}
 }
 
-// settleThrough commits all instances to the stable version, now that the deploy of a generation has succeeded or is
+// settleThrough commits all instances to the stable version, now that the deploy of a version has succeeded or is
 // rolled back.
-func (s *state) settleThrough(j *job, gen uint32) {
-	s.editJob(j).SettledThrough = max(j.rec.SettledThrough, gen)
+func (s *state) settleThrough(j *job, version reconcile.Version) {
+	s.editJob(j).SettledThrough = max(j.rec.SettledThrough, uint32(version))
 	for rec := range j.instanceRecords {
 		s.applyToInstance(j, rec.Number, j.settled())
 	}

@@ -47,7 +47,7 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 // placeFreedAt returns until when a pending task may have waited for the place of the one that it restarts.
 func (s *state) placeFreedAt(t *task) int64 {
 	slot := t.job.slot(t.rec.Instance)
-	if slot.ready(t.class.gen) != nil {
+	if slot.ready(t.class.version()) != nil {
 		return s.now
 	}
 	if state := slot.state(); state.Served == t.class.version() {

@@ -44,8 +44,8 @@ func (sv *services) upgradeInstances(j *job) {
 	for _, d := range j.deploys {
 		isComplete := d.rec.Number == j.rec.Stable || d.rec.State == deploySucceeded || d.isUndone()
 		hasSettled := isComplete && j.rec.Stable != 0 && !d.rec.AwaitsBefore()
-		if hasSettled && d.class.gen > j.rec.SettledThrough {
-			sv.settleThrough(j, d.class.gen)
+		if hasSettled && d.class.generation > j.rec.SettledThrough {
+			sv.settleThrough(j, d.class.version())
 		}
 	}
 	for i, s := range j.slots {

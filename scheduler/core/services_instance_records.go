@@ -148,37 +148,37 @@ func (j *job) hasInstanceOn(d *deploy) bool {
 	if j.classOf(d.class.version()) != d.class {
 		return false
 	}
-	gen := d.class.gen
+	version := d.class.version()
 	for rec := range j.instanceRecords {
-		if rec.Generation == gen || rec.Fallback == gen || rec.Volumes == gen {
+		if stored := uint32(version); rec.Generation == stored || rec.Fallback == stored || rec.Volumes == stored {
 			return true
 		}
 	}
-	isOn := func(s *slot) bool { return s.onGen(gen) != nil }
+	isOn := func(s *slot) bool { return s.onVersion(version) != nil }
 	return d.rec.IsInPlace() && slices.ContainsFunc(j.slots, isOn) // it has the policies of earlier deploys' tasks
 }
 
-// newerVolumes returns an instance that stays on a later generation than the job's, since that has opened its volumes.
-// gen is 0 if there is none.
-func (j *job) newerVolumes() (number int, gen uint32) {
+// newerVolumes returns an instance that stays on a later version than the job's, since that has opened its volumes.
+// version is 0 if there is none.
+func (j *job) newerVolumes() (number int, version reconcile.Version) {
 	if j.latest() == j.target() {
 		return 0, 0
 	}
-	target := j.target().class.gen
+	target := j.target().class.version()
 	for i, s := range j.slots {
-		if t := s.servedBy(); t != nil && t.class.isStateful() && t.class.gen > target {
-			return i, t.class.gen
+		if t := s.servedBy(); t != nil && t.class.isStateful() && t.class.version() > target {
+			return i, t.class.version()
 		}
-		if s.record().HasNewerVolumes(target) {
-			return i, s.record().Volumes
+		if s.record().HasNewerVolumes(uint32(target)) {
+			return i, reconcile.Version(s.record().Volumes)
 		}
 	}
 	return 0, 0
 }
 
 func (j *job) hasNewerVolumes() bool {
-	_, gen := j.newerVolumes()
-	return gen != 0
+	_, version := j.newerVolumes()
+	return version != 0
 }
 
 // downgradeWarnings warns if a spec looks like no new version, but takes volumes back to the job's. j may be nil.
@@ -186,6 +186,6 @@ func (j *job) downgradeWarnings(u *admit.Unit) []string {
 	if j == nil || !j.hasNewerVolumes() || !isInPlaceChange(j.target(), u) {
 		return nil
 	}
-	number, gen := j.newerVolumes()
-	return []string{steps.DowngradeWarning(j.rec.Deploy, number, gen)}
+	number, version := j.newerVolumes()
+	return []string{steps.DowngradeWarning(j.rec.Deploy, number, uint32(version))}
 }

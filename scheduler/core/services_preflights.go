@@ -95,7 +95,7 @@ func (s *state) runPreflights(stop preflight.Stop, next *class) (problem string,
 // hasImages reports whether the agent of old's replacement is known to have all of its images.
 func (sv *services) hasImages(old *task, next *class, agent string) bool {
 	s := old.job.slot(old.rec.Instance)
-	if t := s.onGen(next.gen); t != nil && t != old && t.launched() {
+	if t := s.onVersion(next.version()); t != nil && t != old && t.launched() {
 		return sv.hasPulled(t.rec.Agent, next, s)
 	}
 	mayGoElsewhere := !old.isPinned() && !prefersSameAgents(old.class, next)
@@ -112,7 +112,7 @@ func (sv *services) agentWithImages(s *slot, next *class) string {
 		return ""
 	}
 	old := s.predecessor()
-	if old == nil || old.class.gen == next.gen || !prefersSameAgents(old.class, next) {
+	if old == nil || old.class.version() == next.version() || !prefersSameAgents(old.class, next) {
 		return ""
 	}
 	if agent := cmp.Or(old.rec.GetKeeps(), old.rec.Agent); sv.hasPulled(agent, next, s) {

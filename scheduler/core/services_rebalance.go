@@ -185,10 +185,10 @@ func (sv *services) rebalanceLater(j *job) {
 	sv.rebalanceAt(j, e.notBefore)
 }
 
-// rebalanced returns the task of a generation that waits for its replacement in a move, or nil.
-func (s *slot) rebalanced(gen uint32) *task {
+// rebalanced returns the task of a version that waits for its replacement in a move, or nil.
+func (s *slot) rebalanced(version reconcile.Version) *task {
 	return s.find(func(t *task) bool {
-		return t.class.gen == gen && t.mark() == reconcile.Rebalance && !t.rec.MustRestart
+		return t.class.version() == version && t.mark() == reconcile.Rebalance && !t.rec.MustRestart
 	})
 }
 
@@ -196,7 +196,7 @@ func (s *slot) rebalanced(gen uint32) *task {
 // without improving the spread.
 func (sv *services) cancelFailedMove(ended *task) {
 	j := ended.job
-	if old := j.slot(ended.rec.Instance).rebalanced(ended.class.gen); old != nil && !ended.stopping() {
+	if old := j.slot(ended.rec.Instance).rebalanced(ended.class.version()); old != nil && !ended.stopping() {
 		sv.cancelReplace(old)
 		sv.rebalanceLater(j)
 	}

@@ -141,7 +141,7 @@ func (t settledTest) holds(s slotSummary, position int) bool {
 	case t.hasStandby:
 		return false
 	case s.phase == slotSteady:
-		return t.next == nil || s.gen == t.next.gen || t.turnOf(position) != reconcile.Now
+		return t.next == nil || s.version == t.next.version() || t.turnOf(position) != reconcile.Now
 	case s.phase == slotStopping:
 		return t.startingStays && t.stoppingStays
 	}
@@ -217,7 +217,7 @@ func (t *task) mark() reconcile.Mark {
 // isBroken reports whether a task that is to be replaced has had its time to recover. If not, it sets a timer.
 func (sv *services) isBroken(t *task) bool {
 	j := t.job
-	isAwaited := t.rec.Replace || (j.rollout != nil && t.class.gen != j.target().class.gen)
+	isAwaited := t.rec.Replace || (j.rollout != nil && t.class.version() != j.target().class.version())
 	if !isAwaited {
 		return false
 	}

@@ -74,7 +74,7 @@ func (sv *services) placeOfCrashed(old *record.KeptPlace, restart *task) []place
 func (sv *services) isPlaceTaken(old *record.KeptPlace, restart *task) bool {
 	for resident := range sv.placer.Residents(old.Agent) {
 		t := resident.(*task)
-		isAlike := t.job == restart.job && t.class.gen == restart.class.gen
+		isAlike := t.job == restart.job && t.class.version() == restart.class.version()
 		if isAlike && t.rec.LaunchedAt >= old.EndedAt {
 			return true
 		}
@@ -108,7 +108,7 @@ func (sv *services) preferDisplaced(j *job) {
 	var example *task
 	isDisplaced := map[placement.Task]bool{}
 	for _, number := range j.displaced {
-		if t := j.slot(number).onGen(j.target().class.gen); t != nil && t.Queued() && !t.isPinned() {
+		if t := j.slot(number).onVersion(j.target().class.version()); t != nil && t.Queued() && !t.isPinned() {
 			example = t
 			isDisplaced[t] = true
 		}
@@ -126,7 +126,7 @@ func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (plac
 		return nil
 	}
 	if old.NextAgent == "" {
-		return sv.placeOfCrashed(old, s.onGen(d.class.gen))
+		return sv.placeOfCrashed(old, s.onVersion(d.class.version()))
 	}
 	if old.EndedAt != 0 {
 		expiry := sv.countsFrom(old.EndedAt) + 2*j.target().class.spec.Update.Deadline.Millis()
@@ -140,7 +140,7 @@ func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (plac
 		next = cmp.Or(j.classOf(d.class.version()), next)
 	}
 	wasStandby := j.rec.IsStandby(&record.Task{Deploy: old.Deploy})
-	if t := cmp.Or(s.onGen(next.gen), s.newest()); t != nil && t.isStandby() == wasStandby {
+	if t := cmp.Or(s.onVersion(next.version()), s.newest()); t != nil && t.isStandby() == wasStandby {
 		next, isLaunched = t.class, t.launched()
 	}
 	for _, agent := range slices.Compact([]string{old.NextAgent, old.Agent}) {

@@ -1,10 +1,12 @@
 package core
 
+import "github.com/perigee-sched/perigee/scheduler/core/reconcile"
+
 // slotSummary is enough to reconcile most instances. Every update of a task reconciles its service, and reading the
 // tasks of all instances from all over memory would be most of that cost, so job.summaries caches them in one array.
 type slotSummary struct {
-	phase slotPhase
-	gen   uint32 // of its only task
+	phase   slotPhase
+	version reconcile.Version // of its only task
 }
 
 type slotPhase uint8
@@ -26,13 +28,13 @@ func (s *slot) summarize() slotSummary {
 	case len(s.live) > 1, t.rec.Replace, t.rec.Overlapped, t.rec.State == taskUnreachable:
 		return slotSummary{phase: slotChanging}
 	case t.stopping():
-		return slotSummary{slotStopping, t.class.gen}
+		return slotSummary{slotStopping, t.class.version()}
 	case t.rec.Ready:
-		return slotSummary{slotSteady, t.class.gen}
+		return slotSummary{slotSteady, t.class.version()}
 	case t.rec.ReadyAt != 0:
 		return slotSummary{phase: slotChanging}
 	default:
-		return slotSummary{slotStarting, t.class.gen}
+		return slotSummary{slotStarting, t.class.version()}
 	}
 }
 
@@ -44,19 +46,19 @@ func (j *job) summaryOf(instance uint32) slotSummary {
 	return j.summaries[instance]
 }
 
-// steadyOn reports whether an instance is steady, and on which generation.
-func (j *job) steadyOn(instance uint32) (gen uint32, isSteady bool) {
+// steadyOn reports whether an instance is steady, and on which version.
+func (j *job) steadyOn(instance uint32) (version reconcile.Version, isSteady bool) {
 	summary := j.summaryOf(instance)
-	return summary.gen, summary.phase == slotSteady
+	return summary.version, summary.phase == slotSteady
 }
 
-// isReadyOn reports whether an instance has a ready task of a generation.
-func (j *job) isReadyOn(instance, gen uint32) bool {
+// isReadyOn reports whether an instance has a ready task of a version.
+func (j *job) isReadyOn(instance uint32, version reconcile.Version) bool {
 	summary := j.summaryOf(instance)
 	if summary.phase == slotChanging {
-		return j.slots[instance].ready(gen) != nil
+		return j.slots[instance].ready(version) != nil
 	}
-	return summary == slotSummary{slotSteady, gen}
+	return summary == slotSummary{slotSteady, version}
 }
 
 // placedInstances counts the instances with a launched task.

@@ -3,6 +3,8 @@ package core
 import (
 	"cmp"
 	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 )
 
 // add keeps the live tasks in the order of their attempts. That of their IDs does not hold across a restore.
@@ -41,18 +43,18 @@ func (s *slot) newest() *task {
 	return nil
 }
 
-// onGen returns the newest live task of a generation that is not stopping. onOtherGen returns the newest one of any
-// other generation.
-func (s *slot) onGen(gen uint32) *task {
-	return s.find(func(t *task) bool { return t.class.gen == gen })
+// onVersion returns the newest live task of a version that is not stopping. onOtherVersion returns the newest one of
+// any other version.
+func (s *slot) onVersion(version reconcile.Version) *task {
+	return s.find(func(t *task) bool { return t.class.version() == version })
 }
-func (s *slot) onOtherGen(gen uint32) *task {
-	return s.find(func(t *task) bool { return t.class.gen != gen })
+func (s *slot) onOtherVersion(version reconcile.Version) *task {
+	return s.find(func(t *task) bool { return t.class.version() != version })
 }
 
-// ready returns a task of a generation that serves.
-func (s *slot) ready(gen uint32) *task {
-	return s.find(func(t *task) bool { return t.class.gen == gen && t.rec.Ready })
+// ready returns a task of a version that serves.
+func (s *slot) ready(version reconcile.Version) *task {
+	return s.find(func(t *task) bool { return t.class.version() == version && t.rec.Ready })
 }
 
 // serving returns a task that is in the endpoints, or nil.
@@ -81,24 +83,24 @@ func (s *slot) find(match func(*task) bool) *task {
 	return nil
 }
 
-// lastOn returns the task of a generation that ended last, nil if it is no longer kept.
-func (s *slot) lastOn(gen uint32) *task {
+// lastOn returns the task of a version that ended last, nil if it is no longer kept.
+func (s *slot) lastOn(version reconcile.Version) *task {
 	for i := len(s.ended) - 1; i >= 0; i-- {
-		if t := s.ended[i]; t.class != nil && t.class.gen == gen {
+		if t := s.ended[i]; t.class != nil && t.class.version() == version {
 			return t
 		}
 	}
-	if s.last != nil && s.last.class != nil && s.last.class.gen == gen {
+	if s.last != nil && s.last.class != nil && s.last.class.version() == version {
 		return s.last
 	}
 	return nil
 }
 
-// previousAttempt returns the ended task whose backoff the next task of a generation continues, or nil. While a task of
-// that generation still runs, only a failed attempt to replace it counts.
-func (s *slot) previousAttempt(gen uint32) *task {
-	last, live := s.lastOn(gen), s.onGen(gen)
-	live = cmp.Or(live, s.presumedLostOn(gen))
+// previousAttempt returns the ended task whose backoff the next task of a version continues, or nil. While a task of
+// that version still runs, only a failed attempt to replace it counts.
+func (s *slot) previousAttempt(version reconcile.Version) *task {
+	last, live := s.lastOn(version), s.onVersion(version)
+	live = cmp.Or(live, s.presumedLostOn(version))
 	if last == nil || live == nil {
 		return last
 	}
@@ -122,14 +124,14 @@ func (s *slot) predecessor() (last *task) {
 
 // replacedBy returns the marked task that t is to replace, or nil.
 func (s *slot) replacedBy(t *task) *task {
-	return s.find(func(old *task) bool { return old != t && old.rec.Replace && old.class.gen == t.class.gen })
+	return s.find(func(old *task) bool { return old != t && old.rec.Replace && old.class.version() == t.class.version() })
 }
 
 // toRestart returns the task that a restart of the instance refers to: the one that serves it, if any does.
 func (s *slot) toRestart() *task {
 	if t := s.find(func(t *task) bool { return t.isEstablished() && !t.isStandby() }); t != nil {
 		if t.rec.MustRestart { // a second restart is for its replacement
-			return s.onGen(t.class.gen)
+			return s.onVersion(t.class.version())
 		}
 		return t
 	}

@@ -20,7 +20,7 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 		return reconcile.Verdict{IsDeferred: true}
 	}
 	s, next := j.slot(instance), j.classOf(version)
-	replacement := s.onGen(next.gen)
+	replacement := s.onVersion(next.version())
 	stop := placement.Stop{Task: old.rec, Class: old.Class(), Next: next.placing, Pin: s.agent,
 		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: replacement != nil && replacement != old}
 	if next.isStateful() {

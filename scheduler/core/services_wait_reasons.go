@@ -66,7 +66,7 @@ func (j *job) updateReason() string {
 }
 
 func (sv *services) replacedReason(old, next *task) string {
-	if old.job.isRollingBack() && old.class.gen != next.class.gen {
+	if old.job.isRollingBack() && old.class.version() != next.class.version() {
 		return old.job.updateReason()
 	}
 	reason := fmt.Sprintf("replaced by %s of deploy %d", next.rec.Id, next.rec.Deploy)
@@ -118,15 +118,15 @@ func (sv *services) unavailableNote(j *job) string {
 		lacksAgent := !t.launched() || t.rec.State == taskUnreachable
 		isFailing := sv.isCrashLooping(t) || t.rec.CheckFailure() != ""
 		if lacksAgent || isFailing {
-			return validText("; " + sv.describeInstance(r, t.class.gen, instance, "", unexplained))
+			return validText("; " + sv.describeInstance(r, t.class.version(), instance, "", unexplained))
 		}
 	}
 	return ""
 }
 
-// describeInstance describes what keeps an instance from serving on a generation. explain says why a task is pending.
+// describeInstance describes what keeps an instance from serving on a version. explain says why a task is pending.
 func (sv *services) describeInstance(
-	r *rollout, gen, instance uint32, stopWait string, explain func(*task) string,
+	r *rollout, version reconcile.Version, instance uint32, stopWait string, explain func(*task) string,
 ) string {
 	s := r.job.slot(instance)
 	inst := steps.Instance{
@@ -136,7 +136,7 @@ func (sv *services) describeInstance(
 		StopsFirst: r.policy.StopFirst,
 		Pending:    func(rec *record.Task) string { return explain(sv.taskByID[rec.Id]) },
 	}
-	if t := s.onGen(gen); t != nil {
+	if t := s.onVersion(version); t != nil {
 		inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded
 		if r.job.upstreams != nil {
 			inst.Rejection = r.job.upstreams.rec.Rejection()
@@ -145,7 +145,7 @@ func (sv *services) describeInstance(
 	if inst.Others {
 		inst.Old = s.live[0].rec
 	}
-	if t := s.lastOn(gen); t != nil {
+	if t := s.lastOn(version); t != nil {
 		inst.Ended = t.rec
 	}
 	return inst.WaitReason()

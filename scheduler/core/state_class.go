@@ -29,7 +29,7 @@ func (s *state) loadClass(j *job, d *deploy) (*class, error) {
 func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	full := *u.Full
 	full.User = s.cfg.UserOf(u.Spec, j.rec.Workflow)
-	cl := &class{unit: u, job: j, deploy: d, gen: d.rec.TaskGeneration(), spec: &full,
+	cl := &class{unit: u, job: j, deploy: d, generation: d.rec.TaskGeneration(), spec: &full,
 		replaceAfter: s.cfg.ReplaceAfter,
 		restart: api.Restart{
 			Min: api.DefaultRestartMin, Max: api.DefaultRestartMax, Reset: api.DefaultRestartReset,
@@ -93,13 +93,13 @@ func encodeSpec(spec *api.Spec) json.RawMessage {
 }
 
 // launchedTasks yields the launched tasks of a service, and whether each one will stay. During
-// a deploy only tasks of its generation will: all others are replaced, now or in a later
+// a deploy only tasks of its version will: all others are replaced, now or in a later
 // step.
 func (cl *class) launchedTasks(yield func(t *record.Task, stays bool) bool) {
 	for _, s := range cl.job.slots {
 		stays := s.newest()
 		if cl.job.rollout != nil {
-			stays = s.onGen(cl.gen)
+			stays = s.onVersion(cl.version())
 		}
 		for _, t := range s.live {
 			if t.launched() && !yield(t.rec, t == stays) {

@@ -120,7 +120,7 @@ func (j *job) isMixed() bool {
 // runsOtherGens reports whether some instances run, or have to start on, a spec other than the job's current one.
 func (j *job) runsOtherGens() bool {
 	for _, s := range j.slots {
-		if s.onOtherGen(j.target().class.gen) != nil {
+		if s.onOtherVersion(j.target().class.version()) != nil {
 			return true
 		}
 	}

@@ -81,7 +81,7 @@ type class struct {
 	placing      *placement.Class
 	job          *job
 	deploy       *deploy
-	gen          uint32           // generation: tasks of a job with the same one are interchangeable
+	generation   uint32           // its version, as records store it
 	spec         *api.Spec        // with defaults
 	image        *api.ImageConfig // nil without images
 	specJSON     json.RawMessage  // see encodedSpec
@@ -108,7 +108,7 @@ type slot struct {
 	agent    string          // of a per-agent service: the ID of its agent, "" if it has none
 	stored   *storedInstance // nil if it has no record
 	attempts uint32          // attempt number of the latest task
-	// presumedLost has the unreachable tasks that it no longer waits for, at most one of each generation.
+	// presumedLost has the unreachable tasks that it no longer waits for, at most one of each version.
 	presumedLost []*task
 	// unreadyAt is when this leader last saw one of its tasks stop being ready, Unix ms.
 	unreadyAt int64

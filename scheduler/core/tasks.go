@@ -24,7 +24,7 @@ func (t *task) Class() *placement.Class {
 func (t *task) isPinned() bool { return t.job.isPerAgent() || t.class.isStateful() }
 
 // wasRestarted reports whether the reconciler has stopped a task for another of its version.
-func (t *task) wasRestarted() bool { return t.rec.Successor == t.class.gen }
+func (t *task) wasRestarted() bool { return t.rec.Successor == t.class.generation }
 
 func (t *task) isStandby() bool { return t.job.rec.IsStandby(t.rec) }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
@@ -70,7 +71,7 @@ func (t *task) mayOverlapReplacement() bool {
 
 func (ts *tasks) presumeLost(t *task) {
 	j, s := t.job, t.job.slot(t.rec.Instance)
-	if s.presumedLostOn(t.class.gen) != nil { // the older one has the better claim
+	if s.presumedLostOn(t.class.version()) != nil { // the older one has the better claim
 		ts.declareLost(t)
 		return
 	}
@@ -101,9 +102,9 @@ func (ts *tasks) removePresumedLost(t *task) {
 	ts.editTask(t).EditWaits().PresumedLost = false
 }
 
-// presumedLostOn returns the task of a generation that is presumed lost, or nil.
-func (s *slot) presumedLostOn(gen uint32) *task {
-	if i := slices.IndexFunc(s.presumedLost, func(t *task) bool { return t.class.gen == gen }); i >= 0 {
+// presumedLostOn returns the task of a version that is presumed lost, or nil.
+func (s *slot) presumedLostOn(version reconcile.Version) *task {
+	if i := slices.IndexFunc(s.presumedLost, func(t *task) bool { return t.class.version() == version }); i >= 0 {
 		return s.presumedLost[i]
 	}
 	return nil
@@ -124,7 +125,7 @@ func (s *slot) withPresumedLost(yield func(*task) bool) {
 func (ts *tasks) isStillWanted(t *task) bool {
 	j, s := t.job, t.job.slot(t.rec.Instance)
 	isInstanceWanted := !j.rec.Paused && !j.rec.Removing && j.rec.HasInstance(t.rec.Instance)
-	isReplaced := s.ready(t.class.gen) != nil || (t.hasServed() && s.servedBy() != nil)
+	isReplaced := s.ready(t.class.version()) != nil || (t.hasServed() && s.servedBy() != nil)
 	if !isInstanceWanted || isReplaced || ts.placer.IsDraining(t.rec.Host) {
 		return false
 	}
@@ -132,7 +133,7 @@ func (ts *tasks) isStillWanted(t *task) bool {
 	if !t.mayOverlapReplacement() && !isAloneInOutage { // a deploy has forbidden the overlap meanwhile
 		return false
 	}
-	staysOnVersion := s.newest() == nil || s.onGen(t.class.gen) != nil
+	staysOnVersion := s.newest() == nil || s.onVersion(t.class.version()) != nil
 	isRolledBack := j.rollout == nil && t.class.deploy.isUndone()
 	return staysOnVersion || (t.rec.ReadyAt != 0 && !isRolledBack)
 }
@@ -178,7 +179,7 @@ func (ts *tasks) takeBack(t *task) {
 	ts.placer.Occupy(t)
 	ts.applyToInstance(j, t.rec.Instance)
 	for _, next := range slices.Clone(s.live) {
-		isDuplicate := next == s.onGen(t.class.gen) && !t.rec.Replace
+		isDuplicate := next == s.onVersion(t.class.version()) && !t.rec.Replace
 		if next != t && (isDuplicate || !t.mayOverlapReplacement()) {
 			ts.stop(next, "not needed: task "+t.rec.Id+" is reachable again")
 		}

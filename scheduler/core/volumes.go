@@ -161,7 +161,7 @@ func (vs *volumes) classesOf(j *job, v *volume) iter.Seq2[*class, classUse] {
 			}
 		}
 		add(j.target().class, useNext)
-		if instance < len(j.slots) && j.slots[instance].record().HasNewerVolumes(j.target().class.gen) {
+		if instance < len(j.slots) && j.slots[instance].record().HasNewerVolumes(j.target().class.generation) {
 			add(cmp.Or(j.classOf(j.slots[instance].state().Volumes), j.target().class), useNext)
 		}
 		if r := j.rollout; r != nil && r.fallback() != nil {

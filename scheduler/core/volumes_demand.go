@@ -71,7 +71,7 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 // No stop has checked that for an instance that was paused or has crashed.
 func (vs *volumes) newRuleObstacle(t *task, d placement.Demand) string {
 	r := t.job.rollout
-	if r == nil || r.fallback() == nil || t.class.gen != r.deploy.class.gen || t.predecessorWait() != "" {
+	if r == nil || r.fallback() == nil || t.class.version() != r.deploy.class.version() || t.predecessorWait() != "" {
 		return ""
 	}
 	for _, v := range vs.storage.byJob[t.rec.Job].attached(t.rec.Instance) {
