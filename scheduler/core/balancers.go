@@ -74,7 +74,7 @@ func serves(t *task) bool {
 	if r := j.rollout; r != nil && r.switching && r.rec.Phase != phaseRollingBack {
 		return t.class.version() == r.deploy.class.version()
 	}
-	return !t.isStandby()
+	return !t.isWithheld()
 }
 
 // awaitsRoute reports whether a healthy task must wait until requests can reach it.

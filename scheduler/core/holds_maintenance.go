@@ -105,7 +105,8 @@ func (h *holds) isDrainStuck(host string) bool {
 	}
 	for _, t := range m.remaining {
 		if t.live() && t.run == nil && !t.isPinned() {
-			if next := t.job.slot(t.rec.Instance).onVersion(t.class.version()); next != nil && next != t && !next.launched() &&
+			next := t.job.slot(t.rec.Instance).onVersion(t.class.version())
+			if next != nil && next != t && !next.launched() &&
 				h.placer.FitsNowhere(next.Class(), h.now-next.rec.CreatedAt) {
 				return true
 			}

@@ -164,7 +164,7 @@ func (o *offers) isHeldForReturn(t *task) bool {
 		return false
 	}
 	return slices.ContainsFunc(t.job.slot(t.rec.Instance).presumedLost, func(lost *task) bool {
-		mayStillServe := lost.rec.Waits.GetWasServing() && !lost.isStandby()
+		mayStillServe := lost.rec.Waits.GetWasServing() && !lost.isWithheld()
 		return lost.class.version() == t.class.version() || mayStillServe
 	})
 }
@@ -219,6 +219,7 @@ func (s *state) isOutageBeyondDeploy(r *rollout) bool {
 	return j.hasLiveTask(func(t *task) bool {
 		slot := j.slot(t.rec.Instance)
 		isUnreached := slot.onVersion(version) == nil && slot.state().RanIn < r.deploy.rec.Number
-		return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() && (isUnreached || t.class.version() == version)
+		return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() &&
+			(isUnreached || t.class.version() == version)
 	})
 }

@@ -47,8 +47,8 @@ func (j *job) inheritsStopFirst(d *deploy) bool {
 // reason.
 func (ro *rollouts) endRollout(r *rollout, reason string) {
 	j := r.job
-	if j.hasStandby() {
-		ro.services.dropStandby(j, reason)
+	if j.hasWithheldSet() {
+		ro.services.dropWithheldSet(j, reason)
 	}
 	ro.editRollout(r)
 	r.gone = true

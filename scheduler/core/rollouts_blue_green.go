@@ -48,7 +48,7 @@ func (ro *rollouts) countRecovering(r *rollout) (unready, restarting int) {
 		switch t := r.job.slot(instance).onVersion(version); {
 		case t == nil:
 			restarting++
-		case r.job.isReadyOn(instance, version), ro.services.isBroken(t):
+		case r.job.isReadyOn(instance, version), ro.services.countsAsBroken(t):
 		case t.rec.IsUnready():
 			unready++
 		default:

@@ -35,7 +35,7 @@ func (ro *rollouts) watchOldVersion(j *job) (isDown bool) {
 	if r.rec.OldIsDown != isDown {
 		ro.editRollout(r).OldIsDown = isDown
 	}
-	if r.isBlueGreen() && !r.rec.Paused && slices.ContainsFunc(unready, ro.services.isBroken) {
+	if r.isBlueGreen() && !r.rec.Paused && slices.ContainsFunc(unready, ro.services.countsAsBroken) {
 		ro.editRollout(r).SkipsStandby = true
 		ro.editJob(j).Withheld = 0
 		r.switching = false

@@ -43,7 +43,8 @@ func (ds *deploys) prepareInstances(j *job, d *deploy, rec *record.Rollout) {
 // when a change of constraints or of per_agent has proven itself; a rollback takes the task back.
 func (j *job) outlastsInstance(t *task) bool {
 	target := j.target().class
-	if j.inProgress() == nil || j.rec.Paused || !t.isEstablished() || t.rec.Replace || t.class.version() == target.version() {
+	isUpToDate := t.class.version() == target.version()
+	if j.inProgress() == nil || j.rec.Paused || !t.isEstablished() || t.rec.Replace || isUpToDate {
 		return false
 	}
 	// With limits or a fixed port, the task would be in the way of ordinary instances.
@@ -180,7 +181,8 @@ func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
 		return false
 	}
 	if s.agent == "" {
-		return s.onOtherVersion(r.fallback().class.version()) == nil && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
+		return s.onOtherVersion(r.fallback().class.version()) == nil &&
+			(sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
 	}
 	t := s.blockedByAgent()
 	if t == nil || s.serving() != nil || !sv.mesos.subscribed ||

@@ -35,13 +35,13 @@ func (ro *rollouts) phaseOf(j *job) phase {
 	case ro.lacksAgents(j) != "":
 		return phase{instances: n, isFrozen: true}
 	case r.awaitsSwitchBack():
-		return phase{instances: n, serving: r.deploy.class, standby: r.fallback().class, standbySize: r.oldSetSize()}
+		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class, withheldSize: r.oldSetSize()}
 	case r.rec.Phase == phaseRollingBack:
 		return ro.rollbackPhase(r, n)
 	case r.rec.Phase == phaseKeeping:
-		return phase{instances: n, serving: r.deploy.class, standby: r.fallback().class}
+		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class}
 	case r.isBlueGreen():
-		return phase{instances: n, standby: r.deploy.class, standbySize: n}
+		return phase{instances: n, withheld: r.deploy.class, withheldSize: n}
 	case ro.checkHeld(r) != "", r.hasLostTooManyAgents(n):
 		return phase{instances: n, next: r.deploy.class, rest: reconcile.Paused}
 	default:

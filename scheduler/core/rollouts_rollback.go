@@ -117,7 +117,7 @@ func (ro *rollouts) isStranded(s *slot) bool {
 // cannot repair that.
 func (sv *services) isUntouchedAndDown(r *rollout, s *slot) bool {
 	state := s.state()
-	if state.Served != r.fallback().class.version() || state.Exit == instance.MadeWay || r.job.hasStandby() {
+	if state.Served != r.fallback().class.version() || state.Exit == instance.MadeWay || r.job.hasWithheldSet() {
 		return false
 	}
 	return sv.isBrokenOrAway(s)

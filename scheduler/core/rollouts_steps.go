@@ -267,7 +267,8 @@ func (r *rollout) takeoverReason() string {
 func (ro *rollouts) notReadyReason(r *rollout, step steps.Step) string {
 	for instance := range r.instancesOf(step) {
 		if !ro.isStable(r, instance) {
-			return ro.services.describeInstance(r, r.deploy.class.version(), instance, r.job.stopWait, ro.offers.explainTask)
+			return ro.services.describeInstance(r, r.deploy.class.version(), instance, r.job.stopWait,
+				ro.offers.explainTask)
 		}
 	}
 	return "the service has no instances"
@@ -291,7 +292,7 @@ func (ro *rollouts) reopenStep(r *rollout, step steps.Step, stable int) {
 		return
 	}
 	for instance := range r.instancesOf(step) {
-		if !ro.isStable(r, instance) && r.hasFaltered(instance) {
+		if !ro.isStable(r, instance) && r.hasLostReadiness(instance) {
 			return
 		}
 	}
@@ -301,8 +302,8 @@ func (ro *rollouts) reopenStep(r *rollout, step steps.Step, stable int) {
 	ro.setPhase(r, phaseMoving)
 }
 
-// hasFaltered reports whether the deploy's task of an instance has stopped being ready by its own fault.
-func (r *rollout) hasFaltered(number uint32) bool {
+// hasLostReadiness reports whether the deploy's task of an instance has stopped being ready by its own fault.
+func (r *rollout) hasLostReadiness(number uint32) bool {
 	s := r.job.slot(number)
 	t := s.find(func(t *task) bool { return t.class.version() == r.deploy.class.version() && t.rec.ReadyAt != 0 })
 	switch {

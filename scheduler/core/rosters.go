@@ -135,7 +135,8 @@ func (rs *rosters) keeps(j *job, s *slot, member bool) bool {
 // They are from a time when the service was not per-agent.
 func (rs *rosters) stopMisplaced(j *job, s *slot) {
 	misplaced := func(t *task) bool {
-		return cmp.Or(t.rec.Agent, t.rec.Pin) != s.agent && (!t.launched() || t.class.version() == j.target().class.version())
+		return cmp.Or(t.rec.Agent, t.rec.Pin) != s.agent &&
+			(!t.launched() || t.class.version() == j.target().class.version())
 	}
 	for t := s.find(misplaced); t != nil; t = s.find(misplaced) {
 		rs.tasks.stop(t, "the job is per-agent, and this instance belongs to another agent")

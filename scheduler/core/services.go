@@ -33,32 +33,32 @@ func (sv *services) converge(j *job, p *phase) {
 	}
 }
 
-// dropStandby ends the goal of the blue-green set that has no traffic. That cannot wait for the next reconciliation:
-// only the rollout keeps this set out of the endpoints.
-func (sv *services) dropStandby(j *job, reason string) {
-	var standby reconcile.Service
+// dropWithheldSet ends the goal of the blue-green set that has no traffic. That cannot wait for the next
+// reconciliation: only the rollout keeps this set out of the endpoints.
+func (sv *services) dropWithheldSet(j *job, reason string) {
+	var withheld reconcile.Service
 	for i, s := range j.slots {
 		for _, t := range slices.Clone(s.presumedLost) {
-			if t.isStandby() {
+			if t.isWithheld() {
 				sv.tasks.stop(t, reason)
 			}
 		}
 		in := reconcile.Instance{Number: uint32(i)}
 		for _, t := range s.live {
-			if t.isStandby() {
+			if t.isWithheld() {
 				in.Tasks = append(in.Tasks, sv.observe(t))
 			}
 		}
-		standby.Instances = append(standby.Instances, in)
+		withheld.Instances = append(withheld.Instances, in)
 	}
-	for action := range reconcile.Reconcile(standby, sv) {
+	for action := range reconcile.Reconcile(withheld, sv) {
 		sv.applyStop(action.(reconcile.Stop), reason) // an empty goal has no other actions
 	}
 }
 
 func (sv *services) applyStart(j *job, start reconcile.Start) {
 	cl, s := j.classOf(start.Version), j.slot(start.Instance)
-	mayDisplaceTask := s.newest() != nil || j.hasStandby()
+	mayDisplaceTask := s.newest() != nil || j.hasWithheldSet()
 	if mayDisplaceTask {
 		sv.scheduleCapacityCheck(cl)
 	}
@@ -152,7 +152,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		hidesCrash := last.wasExcused() && last.rec.QuickFailures > 0 && !last.rec.FollowsLoss
 		rec.FollowsLoss = last.rec.Infrastructure && !hidesCrash
 		rec.RepeatsTurn = cl.job.rollout != nil && last.rec.RunningAt > cl.job.rollout.rec.ProgressAt
-		sv.checkCrashLoop(cl.job, rec, last)
+		sv.checkFailing(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)
 	}
 	if lost := s.presumedLostOn(cl.version()); lost != nil && lost == s.predecessor() {
@@ -173,5 +173,5 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 // isMovingTo reports whether the job's instances leave another version for a class, one by one.
 func (j *job) isMovingTo(cl *class) bool {
 	isFirstDeploy := j.latest().rec.From == 0
-	return cl == j.target().class && !isFirstDeploy && !j.hasStandby()
+	return cl == j.target().class && !isFirstDeploy && !j.hasWithheldSet()
 }

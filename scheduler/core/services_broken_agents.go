@@ -35,7 +35,8 @@ func (sv *services) fitsOnlyOnBroken(t, old *task) bool {
 // updates reports whether a task moves the instance of another to the version of a deploy or rollback.
 func (t *task) updates(old *task) bool {
 	isNewVersion := t.job.rollout != nil && t.class.version() == t.job.target().class.version()
-	return isNewVersion && !t.job.hasStandby() && old.rec.Instance == t.rec.Instance && old.class.version() != t.class.version()
+	return isNewVersion && !t.job.hasWithheldSet() && old.rec.Instance == t.rec.Instance &&
+		old.class.version() != t.class.version()
 }
 
 // expectsRoomUntil implements placement.Placer.ExpectsRoomUntil. An instance that is down waits only for the end of its

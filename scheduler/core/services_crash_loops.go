@@ -7,11 +7,11 @@ import (
 )
 
 // failingEventThreshold is the number of consecutive quick failures of an instance after which job.failing is
-// emitted. With the default backoff, that takes about half a minute.
+// emitted. With the default backoff, that takes about half a minute. Package instance decides when a crash loop begins.
 const failingEventThreshold = 5
 
-// checkCrashLoop emits job.failing once when a service is crash-looping. next is about to replace last.
-func (sv *services) checkCrashLoop(j *job, next *record.Task, last *task) {
+// checkFailing emits job.failing once when a crash loop has lasted. next is about to replace last.
+func (sv *services) checkFailing(j *job, next *record.Task, last *task) {
 	if next.QuickFailures < failingEventThreshold || j.rec.Failing {
 		return
 	}
@@ -57,8 +57,8 @@ const minRecovery = 60_000
 // noteUnready records that a task is about to stop serving. An instance that serves briefly between two crashes keeps
 // the time of the first.
 func (ts *tasks) noteUnready(t *task) {
-	isInCrashLoop := t.rec.Restarts > 0 && t.rec.UnreadyAt != 0 && ts.now-t.rec.ReadyAt < minRecovery
-	if t.rec.Ready && !isInCrashLoop {
+	isFlapping := t.rec.Restarts > 0 && t.rec.UnreadyAt != 0 && ts.now-t.rec.ReadyAt < minRecovery
+	if t.rec.Ready && !isFlapping {
 		ts.editTask(t).UnreadyAt = ts.now
 	}
 	if t.rec.Ready {

@@ -33,9 +33,9 @@ type phase struct {
 
 	// serving is the class that has all traffic after the switch of a blue-green deploy, or nil.
 	serving *class
-	// standby is the class of the set without traffic, or nil. Positions below standbySize restart on it.
-	standby     *class
-	standbySize int
+	// withheld is the class of the set without traffic, or nil. Positions below withheldSize restart on it.
+	withheld     *class
+	withheldSize int
 }
 
 func (p *phase) turnOf(position int) reconcile.Turn {
@@ -56,10 +56,10 @@ func (cl *class) version() reconcile.Version {
 // goalOf returns the versions that the instance at a position should run.
 func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 	s := j.slot(j.rec.InstanceAt(position))
-	if p.next == nil && p.standby == nil {
+	if p.next == nil && p.withheld == nil {
 		return j.steadyGoal(s)
 	}
-	goal := reconcile.Goal{Standby: p.standby.version(), StandbyExpires: position >= p.standbySize}
+	goal := reconcile.Goal{Withheld: p.withheld.version(), WithheldExpires: position >= p.withheldSize}
 	if p.next != nil {
 		goal.Next, goal.Turn = p.next.version(), p.turnOf(position)
 	}

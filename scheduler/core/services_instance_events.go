@@ -76,7 +76,8 @@ func (s *state) recordInstanceEnd(t *task) {
 	}
 	s.applyToInstance(t.job, t.rec.Instance, events...)
 	s.startPlaceExpiry(t)
-	if t.job.slot(t.rec.Instance).onVersion(t.class.version()) != nil { // otherwise that is left to the start of the next task
+	// Without such a task, that is left to the start of the next one.
+	if t.job.slot(t.rec.Instance).onVersion(t.class.version()) != nil {
 		s.keepPlaceOfCrashed(t)
 	}
 }
@@ -84,7 +85,7 @@ func (s *state) recordInstanceEnd(t *task) {
 // departure returns the events for a task that has been stopped, or has ended without that.
 func (t *task) departure() (events []instance.Event) {
 	j, version := t.job, t.class.version()
-	if t.isStandby() {
+	if t.isWithheld() {
 		return nil
 	}
 	if t.hasServed() {

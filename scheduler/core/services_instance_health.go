@@ -14,7 +14,7 @@ import (
 func (s *state) instanceHealth(slot *slot) instance.Health {
 	t := slot.incumbent()
 	if t == nil {
-		t = slot.find(func(t *task) bool { return !t.isStandby() })
+		t = slot.find(func(t *task) bool { return !t.isWithheld() })
 	}
 	health, _ := s.healthOf(t)
 	return health
@@ -101,7 +101,7 @@ func (t *task) observedState() reconcile.State {
 
 // isAvailable reports whether an instance is healthy. It is fast for the steady ones.
 func (s *state) isAvailable(j *job, number uint32) bool {
-	if _, isSteady := j.steadyOn(number); isSteady && !j.hasStandby() && !s.placer.HasAbsentAgents() {
+	if _, isSteady := j.steadyOn(number); isSteady && !j.hasWithheldSet() && !s.placer.HasAbsentAgents() {
 		return true
 	}
 	return s.instanceHealth(j.slot(number)) == instance.Healthy

@@ -31,7 +31,7 @@ func (s *slot) record() *record.Instance {
 }
 
 // hasServed reports whether a task has been ready, and belongs to the set that gets the traffic.
-func (t *task) hasServed() bool { return t.rec.ReadyAt != 0 && !t.isStandby() }
+func (t *task) hasServed() bool { return t.rec.ReadyAt != 0 && !t.isWithheld() }
 
 // servedBy returns the newest task that has served the instance and is not stopping, or nil.
 func (s *slot) servedBy() *task { return s.find((*task).hasServed) }

@@ -117,7 +117,7 @@ func (j *job) keepsLastEndpoint() bool {
 // startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.
 func (j *job) startsAllAtOnce(p *phase) bool {
 	if p.next == nil {
-		return p.standby == nil
+		return p.withheld == nil
 	}
 	return j.rollout.deploy.rec.From == 0
 }
@@ -125,20 +125,21 @@ func (j *job) startsAllAtOnce(p *phase) bool {
 // settledTest finds the instances that need nothing in a phase, from their summaries alone.
 type settledTest struct {
 	*phase
-	hasStandby    bool
-	startingStays bool
-	stoppingStays bool // no agent is absent, so an instance waits for the end of its only task
+	hasWithheldSet bool
+	startingStays  bool
+	stoppingStays  bool // no agent is absent, so an instance waits for the end of its only task
 }
 
 func (sv *services) settledTest(j *job, p *phase) settledTest {
 	hasLeftovers := j.target().rec.State == deploySuperseded || j.hasFailedRollback()
-	return settledTest{phase: p, hasStandby: j.hasStandby(), startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
+	return settledTest{phase: p, hasWithheldSet: j.hasWithheldSet(),
+		startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
 		stoppingStays: !sv.placer.HasAbsentAgents()}
 }
 
 func (t settledTest) holds(s slotSummary, position int) bool {
 	switch {
-	case t.hasStandby:
+	case t.hasWithheldSet:
 		return false
 	case s.phase == slotSteady:
 		return t.next == nil || s.version == t.next.version() || t.turnOf(position) != reconcile.Now
@@ -191,8 +192,8 @@ func (sv *services) observe(t *task) reconcile.Task {
 		Mark:           t.mark(),
 		HasRun:         t.rec.RunningAt != 0,
 		IsStopping:     t.stopping(),
-		IsBroken:       sv.isBroken(t),
-		IsWithheld:     t.isStandby(),
+		IsBroken:       sv.countsAsBroken(t),
+		IsWithheld:     t.isWithheld(),
 		IsDisconnected: sv.isDisconnected(t),
 		IsOverlapped:   t.rec.Overlapped,
 		HasVolumes:     t.class.isStateful(),
@@ -214,8 +215,9 @@ func (t *task) mark() reconcile.Mark {
 	return reconcile.Restart
 }
 
-// isBroken reports whether a task that is to be replaced has had its time to recover. If not, it sets a timer.
-func (sv *services) isBroken(t *task) bool {
+// countsAsBroken reports whether the reconciler should treat a task as broken: it is to be replaced, and has had its
+// time to recover. If that time is still running, it sets a timer.
+func (sv *services) countsAsBroken(t *task) bool {
 	j := t.job
 	isAwaited := t.rec.Replace || (j.rollout != nil && t.class.version() != j.target().class.version())
 	if !isAwaited {

@@ -62,7 +62,7 @@ func (s *state) keepPlaceOfCrashed(t *task) {
 
 // placeOfCrashed returns the place that is kept for the pending restart of a crashed task. restart may be nil.
 func (sv *services) placeOfCrashed(old *record.KeptPlace, restart *task) []placement.Kept {
-	isAwaited := restart != nil && !restart.launched() && !restart.isStandby() && !restart.isPinned()
+	isAwaited := restart != nil && !restart.launched() && !restart.isWithheld() && !restart.isPinned()
 	if !isAwaited || restart.job.rollout == nil || sv.isPlaceTaken(old, restart) {
 		return nil
 	}
@@ -139,8 +139,8 @@ func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (plac
 	if old.IsRestart {
 		next = cmp.Or(j.classOf(d.class.version()), next)
 	}
-	wasStandby := j.rec.IsStandby(&record.Task{Deploy: old.Deploy})
-	if t := cmp.Or(s.onVersion(next.version()), s.newest()); t != nil && t.isStandby() == wasStandby {
+	wasWithheld := j.rec.IsStandby(&record.Task{Deploy: old.Deploy})
+	if t := cmp.Or(s.onVersion(next.version()), s.newest()); t != nil && t.isWithheld() == wasWithheld {
 		next, isLaunched = t.class, t.launched()
 	}
 	for _, agent := range slices.Compact([]string{old.NextAgent, old.Agent}) {

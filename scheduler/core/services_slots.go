@@ -59,7 +59,7 @@ func (s *slot) ready(version reconcile.Version) *task {
 
 // serving returns a task that is in the endpoints, or nil.
 func (s *slot) serving() *task {
-	return s.find(func(t *task) bool { return t.rec.Ready && !t.isStandby() })
+	return s.find(func(t *task) bool { return t.rec.Ready && !t.isWithheld() })
 }
 
 // incumbent returns the task that serves an instance, or else one that has and may again; nil if there is none.
@@ -124,18 +124,20 @@ func (s *slot) predecessor() (last *task) {
 
 // replacedBy returns the marked task that t is to replace, or nil.
 func (s *slot) replacedBy(t *task) *task {
-	return s.find(func(old *task) bool { return old != t && old.rec.Replace && old.class.version() == t.class.version() })
+	return s.find(func(old *task) bool {
+		return old != t && old.rec.Replace && old.class.version() == t.class.version()
+	})
 }
 
 // toRestart returns the task that a restart of the instance refers to: the one that serves it, if any does.
 func (s *slot) toRestart() *task {
-	if t := s.find(func(t *task) bool { return t.isEstablished() && !t.isStandby() }); t != nil {
+	if t := s.find(func(t *task) bool { return t.isEstablished() && !t.isWithheld() }); t != nil {
 		if t.rec.MustRestart { // a second restart is for its replacement
 			return s.onVersion(t.class.version())
 		}
 		return t
 	}
-	return cmp.Or(s.find(func(t *task) bool { return !t.isStandby() }), s.newest())
+	return cmp.Or(s.find(func(t *task) bool { return !t.isWithheld() }), s.newest())
 }
 
 // countActive counts the live tasks that are not stopping.

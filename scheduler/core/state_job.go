@@ -193,8 +193,8 @@ func (j *job) runningDeploy(instance int) uint32 {
 	return t.rec.Deploy
 }
 
-// hasStandby reports whether a blue-green deploy keeps one of two sets out of the endpoints.
-func (j *job) hasStandby() bool { return j.rec.Withheld != 0 || j.rec.ServingOnly != 0 }
+// hasWithheldSet reports whether a blue-green deploy keeps one of two sets out of the endpoints.
+func (j *job) hasWithheldSet() bool { return j.rec.Withheld != 0 || j.rec.ServingOnly != 0 }
 
 // isQuiescent reports whether each instance of a spread service has exactly one task, which
 // serves, and nothing is in progress.

@@ -17,8 +17,8 @@ type tenants struct {
 	turnsTaken int64
 	active     [2]activity // of the two teams that have sent requests last, the latest first
 
-	sole     bool   // all jobs belong to one team
-	soleStep uint64 // the step that computed sole
+	isSingleTeam   bool   // all jobs belong to one team
+	singleTeamStep uint64 // the step that computed isSingleTeam
 }
 
 // tenant is one team's usage.
@@ -150,19 +150,19 @@ func (o *offers) pendingShare(t *tenant) int {
 // hasSoleTeam reports whether all jobs belong to one team.
 func (o *offers) hasSoleTeam() bool {
 	ts := &o.tenants
-	if ts.soleStep == o.step {
-		return ts.sole
+	if ts.singleTeamStep == o.step {
+		return ts.isSingleTeam
 	}
-	ts.soleStep, ts.sole = o.step, true
+	ts.singleTeamStep, ts.isSingleTeam = o.step, true
 	team := ""
 	for _, j := range o.jobByKey {
 		if team != "" && j.team != team {
-			ts.sole = false
+			ts.isSingleTeam = false
 			break
 		}
 		team = j.team
 	}
-	return ts.sole
+	return ts.isSingleTeam
 }
 
 // exceedsShare reports whether a team cannot have n more tasks or runs pending.

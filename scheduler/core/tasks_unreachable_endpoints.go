@@ -32,7 +32,7 @@ func (s *state) confirmedInstances(j *job) outage.Service {
 
 func (j *job) countUnconfirmedEndpoints() (n int) {
 	for _, t := range j.unreachableTasks() {
-		if t.rec.IsUnconfirmedEndpoint() && !t.isStandby() {
+		if t.rec.IsUnconfirmedEndpoint() && !t.isWithheld() {
 			n++
 		}
 	}
@@ -47,13 +47,13 @@ func (ts *tasks) reviewEndpoint(t *task, service outage.Service) {
 	endpoint := outage.Endpoint{
 		UnreachableAt: t.rec.StateAt,
 		IsKept:        t.rec.IsUnconfirmedEndpoint(),
-		IsReplaced:    !t.isStandby() && t.job.slot(t.rec.Instance).serving() != nil,
+		IsReplaced:    !t.isWithheld() && t.job.slot(t.rec.Instance).serving() != nil,
 	}
 	if endpoint.IsKept {
 		endpoint.UnreachableAt = ts.countsFrom(t.rec.StateAt)
 	}
 	losses := outage.Losses{First: ts.cluster.Outage.GetSince(), Last: ts.cluster.Outage.GetLastLossAt()}
-	isKept := outage.Keeps(endpoint, service, losses, ts.now)
+	isKept := outage.StaysRouted(endpoint, service, losses, ts.now)
 	ts.setUnconfirmedEndpoint(t, isKept)
 	if isKept {
 		ts.touchAt(t.job, endpoint.UnreachableAt+outage.Limit)
@@ -85,7 +85,7 @@ func (s *state) dropReusedEndpoints(launched *task) {
 
 // confirmEndpoint handles an unconfirmed endpoint whose task is back. Routing has had it all along.
 func (ts *tasks) confirmEndpoint(t *task) {
-	t.announced = !t.isStandby()
+	t.announced = !t.isWithheld()
 	ts.maybeMarkReady(t)
 	if !t.rec.Ready {
 		t.announced = false

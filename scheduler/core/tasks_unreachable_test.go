@@ -231,7 +231,7 @@ func TestOutage_KeepsPerAgentTasksThatACanaryHasNotReached(t *testing.T) {
 	require.Equal(t, 4, c.unconfirmed())
 }
 
-func TestOutage_KeepsTheStandbyOfABlueGreenRollback(t *testing.T) {
+func TestOutage_KeepsTheWithheldSetOfABlueGreenRollback(t *testing.T) {
 	t.Parallel()
 	const blueGreen = `"instances":6,"update":{"strategy":"blue-green","keep":"5s"}`
 	c, _ := newPartitioned(t, nil, blueGreen, replacedEarly)
@@ -243,7 +243,7 @@ func TestOutage_KeepsTheStandbyOfABlueGreenRollback(t *testing.T) {
 	require.NotZero(t, c.core.jobByKey[frontend].rec.Withheld)
 }
 
-func TestOutage_ReplacesADeadTaskWhileItsStandbyIsUnreachable(t *testing.T) {
+func TestOutage_ReplacesADeadTaskWhileItsWithheldTaskIsUnreachable(t *testing.T) {
 	t.Parallel()
 	const blueGreen = `"update":{"strategy":"blue-green","keep":"1h"}`
 	c, _ := newPartitioned(t, nil, blueGreen, replacedEarly)

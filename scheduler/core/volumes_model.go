@@ -27,19 +27,19 @@ type volume struct {
 
 	// reserved is its reservation in Mesos, if isKnown. While sentAt is set, it is what the operations in flight will
 	// make it.
-	reserved   placement.Reservation
-	isKnown    bool
-	sentAt     int64                       // when operations were sent that no list of agents has confirmed, Unix ms
-	drops      int                         // how many times in a row they had no effect
-	retryAt    int64                       // Unix ms
-	shortSince int64                       // since when its agent has offered too little for it, Unix ms
-	goal       volumeGoal                  // the most that its reservation keeps
-	awaited    volumeGoal                  // what pending tasks need
-	resident   *placement.ReservedInstance // nil unless it stands for its instance in placement
-	bare       placement.BareVolume        // zero unless placement leaves headroom for it
-	delivery   delivery
-	isStandby  bool   // only a rollback would use it, so it does not count for the placement rules
-	refusal    string // why it stays orphaned although its instance wants it
+	reserved      placement.Reservation
+	isKnown       bool
+	sentAt        int64                       // when operations were sent that no list of agents has confirmed, Unix ms
+	drops         int                         // how many times in a row they had no effect
+	retryAt       int64                       // Unix ms
+	shortSince    int64                       // since when its agent has offered too little for it, Unix ms
+	goal          volumeGoal                  // the most that its reservation keeps
+	awaited       volumeGoal                  // what pending tasks need
+	resident      *placement.ReservedInstance // nil unless it stands for its instance in placement
+	bare          placement.BareVolume        // zero unless placement leaves headroom for it
+	delivery      delivery
+	isForRollback bool   // only a rollback would use it, so it does not count for the placement rules
+	refusal       string // why it stays orphaned although its instance wants it
 
 	isCheckedAfterRestore bool // see needsRestoreCheck
 

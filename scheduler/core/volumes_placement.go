@@ -103,7 +103,7 @@ func (v *volume) reservesCPUs() bool {
 
 func (vs *volumes) setResident(v *volume, cl *class) {
 	vs.updateHeadroom(v)
-	v.isStandby = cl == nil && v.isNeeded() && vs.isOnlyForRollback(v)
+	v.isForRollback = cl == nil && v.isNeeded() && vs.isOnlyForRollback(v)
 	var next *placement.ReservedInstance
 	if cl != nil {
 		var idle placement.Amounts

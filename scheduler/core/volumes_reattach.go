@@ -9,7 +9,7 @@ import (
 
 // An orphaned volume does not count for the placement rules, so others may take its place. It therefore stays orphaned
 // until its instance meets these rules on its agent. Nothing is reserved with it or launched on it until then. The same
-// check applies when a rollback begins to use a volume that was on standby for it.
+// check applies when a rollback begins to use a volume that was kept for it.
 
 // tryReturn gives an orphaned volume back to an instance that wants it, or records why it cannot.
 func (vs *volumes) tryReturn(j *job, v *volume) {
@@ -31,11 +31,12 @@ func (vs *volumes) tryReturn(j *job, v *volume) {
 	}
 }
 
-// returningClass returns the class for which the instance of an orphaned or standby volume wants it back, or nil.
+// returningClass returns the class for which the instance of a volume wants it back, or nil. The volume is
+// orphaned, or kept for a rollback.
 func (vs *volumes) returningClass(j *job, v *volume) *class {
-	if j != nil && v.rec.IsAttached() && (v.rec.Orphaned != "" || v.isStandby) {
+	if j != nil && v.rec.IsAttached() && (v.rec.Orphaned != "" || v.isForRollback) {
 		for cl, use := range vs.classesOf(j, v) {
-			if cl.hasVolume(v.rec.Name) && (use != useFallback || !v.isStandby) {
+			if cl.hasVolume(v.rec.Name) && (use != useFallback || !v.isForRollback) {
 				return cl
 			}
 		}
@@ -55,7 +56,7 @@ func (vs *volumes) isOnlyForRollback(v *volume) bool {
 
 // refusalOf returns why a volume stays orphaned although a class wants it, or "".
 func (vs *volumes) refusalOf(cl *class, v *volume) string {
-	if !vs.hasCensus() && !v.isStandby { // the rules need the agents' attributes
+	if !vs.hasCensus() && !v.isForRollback { // the rules need the agents' attributes
 		return v.rec.Orphaned
 	}
 	if rule := vs.returnObstacle(cl, v); rule != "" {
@@ -69,7 +70,7 @@ func (vs *volumes) refusalOf(cl *class, v *volume) string {
 // that is there already may stay.
 func (vs *volumes) returnObstacle(cl *class, v *volume) string {
 	isThere := func(other *volume) bool {
-		return other.isNeeded() && !other.isStandby && other.rec.Agent == v.rec.Agent
+		return other.isNeeded() && !other.isForRollback && other.rec.Agent == v.rec.Agent
 	}
 	if slices.ContainsFunc(v.set.attached(v.rec.Instance), isThere) {
 		return ""
@@ -99,7 +100,7 @@ func (vs *volumes) retryReturns(set *volumeSet, j *job) {
 func (vs *volumes) returnWait(set *volumeSet, cl *class, instance uint32) string {
 	for _, v := range set.attached(instance) {
 		switch {
-		case v.isStandby && cl.hasVolume(v.rec.Name) && !cl.job.isOneOff():
+		case v.isForRollback && cl.hasVolume(v.rec.Name) && !cl.job.isOneOff():
 			if refusal := vs.refusalOf(cl, v); refusal != "" { // a stop may be checked before tryReturn
 				return v.describe("cannot be used, since " + refusal)
 			}

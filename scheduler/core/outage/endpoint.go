@@ -16,12 +16,12 @@ type Service struct {
 // Losses is when the first and the last agent of an outage were lost. It is zero if there is no outage.
 type Losses struct{ First, Last int64 }
 
-// Keeps reports whether an endpoint belongs in routing, as unconfirmed.
+// StaysRouted reports whether an endpoint belongs in routing, as unconfirmed.
 //
 // Endpoints are put back only while agents are still vanishing: the first ones went before the outage was recognized,
 // and instances may have counted as confirmed whose agents had yet to time out. Later, a crash of a confirmed instance
 // brings back none that was dropped.
-func Keeps(e Endpoint, s Service, losses Losses, now int64) bool {
+func StaysRouted(e Endpoint, s Service, losses Losses, now int64) bool {
 	hasEnough := s.Confirmed >= max(s.Needed, 1)
 	if e.IsReplaced || hasEnough || now >= e.UnreachableAt+Limit {
 		return false

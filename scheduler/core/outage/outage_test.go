@@ -34,7 +34,7 @@ func TestReturn_EndsDespiteAFlappingAgent(t *testing.T) {
 	require.Equal(t, []int64{300, 310, 320}, gaps)
 }
 
-func TestKeeps(t *testing.T) {
+func TestStaysRouted(t *testing.T) {
 	losses := Losses{First: hour, Last: hour + minute}
 	dropped, kept := Endpoint{UnreachableAt: hour}, Endpoint{UnreachableAt: hour, IsKept: true}
 	short := Service{Confirmed: 1, Needed: 2}
@@ -57,6 +57,6 @@ func TestKeeps(t *testing.T) {
 		{"just within the limit", kept, short, losses, 13*hour - 1, true},
 		{"at the limit", kept, short, losses, 13 * hour, false},
 	} {
-		require.Equal(t, e.want, Keeps(e.endpoint, e.service, e.losses, e.now), e.name)
+		require.Equal(t, e.want, StaysRouted(e.endpoint, e.service, e.losses, e.now), e.name)
 	}
 }

@@ -5,7 +5,7 @@ import "github.com/perigee-sched/perigee/scheduler/core/disruption"
 // availabilityBy returns what a task does for its instance.
 func (in *instance) availabilityBy(t *Task) disruption.Level {
 	switch {
-	case t.IsStopping, t.Version == in.Standby, t.State == Unreachable:
+	case t.IsStopping, t.Version == in.Withheld, t.State == Unreachable:
 		return disruption.Down
 	case t.State == Ready:
 		return disruption.Available

@@ -6,7 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The notation is in notation_test.go. Unless an example says otherwise, all limits are 1, and the cluster has capacity.
+// The notation is in notation_test.go. Unless an example says otherwise, all limits are 1, and the cluster has
+// capacity.
 var examples = []example{
 	{name: "a steady instance needs nothing",
 		given: []string{"v1: a v1 ready"}},
@@ -139,14 +140,14 @@ var examples = []example{
 		want:  []string{"stop b: redundant"}},
 
 	{name: "both sets of a blue-green deploy stay complete",
-		given: []string{"v1 standby=v2: a v2 ready", "v1 standby=v2:"},
+		given: []string{"v1 withheld=v2: a v2 ready", "v1 withheld=v2:"},
 		want:  []string{"start 0 v1", "start 1 v1", "start 1 v2"}},
 	{name: "the kept set frees capacity for the one that serves, one task at a time", cluster: full,
 		given: []string{"v2 kept=v1: a v1 ready, b v2 ready", "v2 kept=v1: c v1 ready, d v2 pending"},
 		want:  []string{"stop c: yields"}},
-	{name: "a standby task does not make its instance available", cluster: full,
-		given: []string{"v1 standby=v2: a v1 ready restart, b v2 ready, c v1 pending",
-			"v1 standby=v2: d v2 ready, e v1 starting"},
+	{name: "a withheld task does not make its instance available", cluster: full,
+		given: []string{"v1 withheld=v2: a v1 ready restart, b v2 ready, c v1 pending",
+			"v1 withheld=v2: d v2 ready, e v1 starting"},
 		want: []string{"wait a: availability"}},
 }
 

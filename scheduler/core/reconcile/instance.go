@@ -27,7 +27,7 @@ func copyInstances(all []Instance) []instance {
 	return copies
 }
 
-func (g Goal) wants(v Version) bool { return v == g.Current || v == g.Next || v == g.Standby }
+func (g Goal) wants(v Version) bool { return v == g.Current || v == g.Next || v == g.Withheld }
 
 func (g Goal) isOutdated() bool { return g.Next != None && g.Next != g.Current }
 

@@ -13,7 +13,7 @@ import (
 type example struct {
 	name string
 	// given has a line for each instance: its goal, a colon, and its tasks. A goal is the current version, and then the
-	// next one with its turn, or the standby. A task is an ID, a version, a state, and any flags.
+	// next one with its turn, or the withheld one. A task is an ID, a version, a state, and any flags.
 	given     []string
 	stopFirst bool
 	// oldStopsFirst means that only v1 has stop_first.
@@ -90,9 +90,9 @@ func parseGoal(t *testing.T, text string) (g Goal) {
 		switch role, version, hasRole := strings.Cut(word, "="); {
 		case !hasRole:
 			g.Current = lookUp(t, versions, word)
-		case role == "standby", role == "kept":
-			g.StandbyExpires = role == "kept"
-			g.Standby = lookUp(t, versions, version)
+		case role == "withheld", role == "kept":
+			g.WithheldExpires = role == "kept"
+			g.Withheld = lookUp(t, versions, version)
 		default:
 			g.Next = lookUp(t, versions, version)
 			g.Turn = lookUp(t, turns, role)

@@ -2,22 +2,22 @@ package reconcile
 
 import "cmp"
 
-// reclaimStandby stops one task that is kept only for a rollback, if a task that should serve has no capacity.
-func (r *reconciler) reclaimStandby(instances []instance) {
+// reclaimWithheld stops one task that is kept only for a rollback, if a task that should serve has no capacity.
+func (r *reconciler) reclaimWithheld(instances []instance) {
 	var pending, spare *Task
 	var owner *instance
 	for i := range instances {
 		in := &instances[i]
-		if in.Standby == None || !in.StandbyExpires {
+		if in.Withheld == None || !in.WithheldExpires {
 			continue
 		}
-		if in.isStopping(in.Standby) { // that may free enough
+		if in.isStopping(in.Withheld) { // that may free enough
 			return
 		}
 		if t := in.newest(in.Current); t != nil && t.isQueued() {
 			pending = t
 		}
-		if t := in.newest(in.Standby); t != nil && t.isEstablished() && t.Mark == Unmarked {
+		if t := in.newest(in.Withheld); t != nil && t.isEstablished() && t.Mark == Unmarked {
 			spare, owner = t, in
 		}
 	}

@@ -50,7 +50,7 @@ func (r *reconciler) run(instances []instance) {
 	if r.isUpdateBlocked {
 		r.repair(instances)
 	}
-	r.reclaimStandby(instances)
+	r.reclaimWithheld(instances)
 	r.reclaimReplacement(instances)
 }
 
@@ -60,8 +60,8 @@ func (r *reconciler) converge(in *instance) {
 		return
 	}
 	r.ensureTask(in, in.Current)
-	if !in.StandbyExpires {
-		r.ensureTask(in, in.Standby)
+	if !in.WithheldExpires {
+		r.ensureTask(in, in.Withheld)
 	}
 	if old := r.findAbandoned(in); old != nil {
 		r.abandon(in, old)
@@ -112,8 +112,8 @@ func (r *reconciler) blocksRestart(in *instance, t *Task) bool {
 	return r.stopsFirst(in) && lacksCurrent && t.Version == in.Next && t.State == Pending
 }
 
-// wouldOverlap reports whether t is pending beside a launched task of its version, which does not allow that. It happens
-// if stop_first is added while a task is being replaced.
+// wouldOverlap reports whether t is pending beside a launched task of its version, which does not allow that. It
+// happens if stop_first is added while a task is being replaced.
 func (r *reconciler) wouldOverlap(in *instance, t *Task) bool {
 	if t.State != Pending || t.HasVolumes || !r.mustNotOverlap(t.Version, t.Version) {
 		return false
@@ -141,7 +141,7 @@ func (r *reconciler) delaysStart(in *instance, t *Task, v Version) bool {
 		return false
 	case r.mustNotOverlap(t.Version, v), r.service.PerAgent:
 		return true
-	case t.Version != v && in.Standby != None && in.wants(t.Version): // the sets of a blue-green deploy are independent
+	case t.Version != v && in.Withheld != None && in.wants(t.Version): // blue-green sets are independent
 		return false
 	}
 	return t.IsExclusive || !(t.IsOverlapped || t.isAway())

@@ -67,10 +67,10 @@ type Goal struct {
 	// Next is the version that the instance is updated to, in its Turn. A service has only one.
 	Next Version
 	Turn Turn
-	// Standby runs concurrently with the others and gets no traffic, as in a blue-green deploy.
-	Standby Version
-	// StandbyExpires means that a standby task is not restarted if it ends.
-	StandbyExpires bool
+	// Withheld runs concurrently with the others and gets no traffic, as in a blue-green deploy.
+	Withheld Version
+	// WithheldExpires means that a withheld task is not restarted if it ends.
+	WithheldExpires bool
 }
 
 // Turn says when an instance is updated. A task of Goal.Next that exists already takes over in any case.

@@ -75,7 +75,7 @@ func (b *batchTrial) instance(number int) reconcile.Instance {
 		return in
 	}
 	if b.policy().Strategy == api.StrategyBlueGreen {
-		in.Goal = reconcile.Goal{Standby: newVersion}
+		in.Goal = reconcile.Goal{Withheld: newVersion}
 	}
 	in.Current = oldVersion
 	in.Tasks = []reconcile.Task{{ID: strconv.Itoa(number), Version: oldVersion, State: reconcile.Ready}}
