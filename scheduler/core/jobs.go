@@ -202,3 +202,12 @@ func (js *jobs) recordRemovalIntent(j *job, actor string) {
 func (js *jobs) recordJobAttention(j *job, c AttentionChange) {
 	js.recordAttention(&js.editJob(j).Attention, c)
 }
+
+// recordSources records the checks of images and artifacts.
+func (js *jobs) recordSources(op ReportSources) {
+	for _, report := range op.Jobs {
+		if j := js.jobByKey[report.Job]; j != nil && !j.rec.Removing {
+			js.editJob(j).Sources = report.Checks
+		}
+	}
+}

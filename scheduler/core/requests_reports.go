@@ -115,11 +115,7 @@ func (op ReportSources) cost() int              { return max(len(op.Jobs), 1) }
 func (ReportSources) subject(*requests) subject { return subject{} }
 
 func (op ReportSources) apply(rq *requests) (Result, *Error) {
-	for _, report := range op.Jobs {
-		if j := rq.jobByKey[report.Job]; j != nil && !j.rec.Removing {
-			rq.editJob(j).Sources = report.Checks
-		}
-	}
+	rq.jobs.recordSources(op)
 	return Result{}, nil
 }
 

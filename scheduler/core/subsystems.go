@@ -27,7 +27,8 @@ import (
 //	Hold           holds
 //	Idempotency    requests Core
 //	Instance       retention offers tasks rosters services rollouts jobs deploys groups Core
-//	Job            tasks runs workflows rosters services rollouts jobs deploys oneOffs groups master quarantines Core
+//	Job            tasks runs workflows rosters services rollouts jobs deploys oneOffs groups master
+//	Job            quarantines requests Core
 //	JobGrants      identities
 //	Leader         master Core
 //	Parameters     retention runs Core
