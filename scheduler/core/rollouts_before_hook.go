@@ -226,13 +226,13 @@ func (ro *rollouts) failBefore(r *rollout, cause string) {
 	}
 	// Nothing else would end a canary or a rollback that this deploy has superseded.
 	leavesCanary := j.target().rec.State == deploySuperseded && j.target() != back
-	leavesRollback := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherGens()
+	leavesRollback := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherVersions()
 	if r.rollsBackOnFailure() && (leavesCanary || leavesRollback) {
 		ro.beginRollback(r, deployFailed, cause)
 		return
 	}
 	cause += "; no instance was touched"
-	if j.runsOtherGens() {
+	if j.runsOtherVersions() {
 		cause += ": " + j.describeMix(int(j.rec.Instances))
 	}
 	ro.endDeploy(j, r.deploy, deployFailed, cause)

@@ -30,7 +30,7 @@ func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 
 // hasReplacedNothing reports whether a deploy that is being rolled back shares all tasks with the earlier one.
 func (r *rollout) hasReplacedNothing() bool {
-	return r.deploy.class.version() == r.fallback().class.version() && !r.job.runsOtherGens()
+	return r.deploy.class.version() == r.fallback().class.version() && !r.job.runsOtherVersions()
 }
 
 // leavesAlone reports whether the deploy is a change in place that neither adds nor resumes an instance.

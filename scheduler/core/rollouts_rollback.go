@@ -57,7 +57,7 @@ func (ro *rollouts) failAndPause(r *rollout, cause string) {
 // with outcome.
 func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause string) {
 	j, d := r.job, r.deploy
-	if r.rec.IsBefore() && j.target() == r.fallback() && !j.runsOtherGens() {
+	if r.rec.IsBefore() && j.target() == r.fallback() && !j.runsOtherVersions() {
 		ro.endDeploy(j, d, outcome, cause+"; no instance was touched")
 		return
 	}

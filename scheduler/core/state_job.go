@@ -114,11 +114,11 @@ func (j *job) deployFor(n NewRun, i int) (*deploy, *Error) {
 // isMixed reports whether it takes another deploy to get all instances onto the job's current spec: one has failed and
 // could not be rolled back, or the first has not passed its update.before.
 func (j *job) isMixed() bool {
-	return j.rollout == nil && (j.target().rec.AwaitsBefore() || j.runsOtherGens())
+	return j.rollout == nil && (j.target().rec.AwaitsBefore() || j.runsOtherVersions())
 }
 
-// runsOtherGens reports whether some instances run, or have to start on, a spec other than the job's current one.
-func (j *job) runsOtherGens() bool {
+// runsOtherVersions reports whether some instances run, or have to start on, a spec other than the job's current one.
+func (j *job) runsOtherVersions() bool {
 	for _, s := range j.slots {
 		if s.onOtherVersion(j.target().class.version()) != nil {
 			return true
