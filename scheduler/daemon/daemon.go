@@ -39,6 +39,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/frontends/singularity"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
+	"github.com/perigee-sched/perigee/scheduler/problemscan"
 	"github.com/perigee-sched/perigee/scheduler/store/history"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
@@ -137,6 +138,7 @@ type process struct {
 	oidc         *oidc.Verifier               // nil when no issuer is trusted
 	issuer       *identity.Issuer             // nil without workload identity
 	api          *httpapi.Server
+	renewals     problemscan.Renewals
 	ui           *ui.Server
 }
 
@@ -254,7 +256,7 @@ func (p *process) open(ctx context.Context) error {
 		Presign: p.presign, ReadChecksum: p.checksumReader(),
 		Agents: agents,
 		Stores: p.egressTransport(), Images: images, Signatures: signatures, Outputs: files, Keys: p.keys,
-		Vault: p.vaultLogin(), Mirror: p.mirror, Issuer: p.issuer,
+		Vault: p.vaultLogin(), Mirror: p.mirror, Issuer: p.issuer, TokensIssued: p.renewals.MarkIssued,
 		Pull: func(ctx context.Context, url, host, job, image string) error {
 			return p.driver.Load().Pull(ctx, url, host, job, image)
 		},
@@ -364,11 +366,15 @@ func (p *process) run(ctx context.Context) error {
 	listener := p.listener
 	p.listener = nil // Run closes it
 	api := Component{"api", func(ctx context.Context) error { return p.api.Run(ctx, listener) }}
+	scanner := &problemscan.Scanner{
+		Scheduler: p.engine, Finder: p.api.Finder(), Renewals: &p.renewals, Absent: p.api.AbsentSchedulers,
+		Log: p.Log.With("part", "api"),
+	}
 	// Webhooks, the firehose and token uses stop before the engine, because they save their state through it.
 	components := []Component{
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
-		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
+		{"attention", scanner.Run}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
 		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
 		{"sources", p.api.RunSourceChecks},
 	}

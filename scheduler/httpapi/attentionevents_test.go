@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/problemscan"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -28,7 +29,11 @@ func (w *world) reportAttention(d time.Duration) (all []string) {
 	before := w.engine.View().Index
 	ctx, cancel := context.WithTimeout(ctx, d+time.Second)
 	defer cancel()
-	require.NoError(w, w.server.RunAttentionEvents(ctx))
+	scanner := problemscan.Scanner{
+		Scheduler: w.options.Scheduler, Finder: w.server.Finder(), Renewals: &w.renewals,
+		Absent: w.server.AbsentSchedulers, Log: w.options.Log,
+	}
+	require.NoError(w, scanner.Run(ctx))
 	for _, p := range w.engine.Recent(before) {
 		if e := p.Event; strings.HasPrefix(e.Type, "attention.") {
 			all = append(all, e.Type+" "+e.Reason)

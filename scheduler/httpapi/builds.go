@@ -9,46 +9,47 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/buildname"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
 
 // buildsOf returns the builds of a job. They are cached with its facts, but only on demand: metrics need none.
-func (s *common) buildsOf(v *engine.View, r *record.Job, f *jobFacts) *jobBuilds {
-	if cached := f.builds.Load(); cached != nil {
+func (s *common) buildsOf(v *engine.View, r *record.Job, f *attention.Facts) *attention.Builds {
+	if cached := f.Builds.Load(); cached != nil {
 		return cached
 	}
-	out, tasks := new(jobBuilds), placedByDeploy(v, r)
+	out, tasks := new(attention.Builds), placedByDeploy(v, r)
 	numbers := append(slices.Sorted(maps.Keys(tasks)), r.Deploy)
 	for _, number := range slices.Backward(numbers) {
 		build := s.buildOf(v, v.Deploy(r.Key, number))
 		name := cmp.Or(build.Name, fmt.Sprintf("deploy %d", number))
-		i := slices.IndexFunc(out.list, func(b api.Build) bool { return b.Name == name })
+		i := slices.IndexFunc(out.List, func(b api.Build) bool { return b.Name == name })
 		if i < 0 {
-			i = len(out.list)
-			out.list = append(out.list, api.Build{Name: name, Deploy: number})
+			i = len(out.List)
+			out.List = append(out.List, api.Build{Name: name, Deploy: number})
 		}
-		out.list[i].Tasks += tasks[number]
+		out.List[i].Tasks += tasks[number]
 		delete(tasks, number) // the current deploy may come twice
-		out.terms = append(out.terms, build.Terms...)
+		out.Terms = append(out.Terms, build.Terms...)
 	}
-	slices.Sort(out.terms)
-	out.terms = slices.Compact(out.terms)
-	if len(out.terms) == 0 {
-		out.list = nil
+	slices.Sort(out.Terms)
+	out.Terms = slices.Compact(out.Terms)
+	if len(out.Terms) == 0 {
+		out.List = nil
 	}
-	f.builds.Store(out)
+	f.Builds.Store(out)
 	return out
 }
 
 // placedByDeploy counts a job's tasks on agents. Those that the current deploy need not replace count as its own.
 func placedByDeploy(v *engine.View, r *record.Job) map[uint32]int {
-	counts, gens := map[uint32]int{}, newGenerations(v, r.Key)
+	counts, gens := map[uint32]int{}, attention.NewGenerations(v, r.Key)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		if t.State.Terminal() || t.Agent == "" || t.IsPresumedLost() {
 			return true
 		}
-		if gens.get(t.Deploy) == gens.get(r.Deploy) {
+		if gens.Get(t.Deploy) == gens.Get(r.Deploy) {
 			counts[r.Deploy]++
 		} else {
 			counts[t.Deploy]++

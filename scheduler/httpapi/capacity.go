@@ -50,8 +50,9 @@ func (s *common) queueState(v *engine.View) *capacity.State {
 	state := s.capacityState(v)
 	var others []string
 	v.Jobs("", func(r *record.Job) bool {
-		if f := s.factsOf(v, r); f.kind == api.KindService && f.tasks.Pending+f.tasks.Unreachable == 0 && !f.pinned {
-			state.Settled = state.Settled.Plus(f.requested).Plus(v.Observed.Overhead.Times(f.placed))
+		f := s.finder.FactsOf(v, r)
+		if f.Kind == api.KindService && f.Tasks.Pending+f.Tasks.Unreachable == 0 && !f.Pinned {
+			state.Settled = state.Settled.Plus(f.Requested).Plus(v.Observed.Overhead.Times(f.Placed))
 		} else {
 			others = append(others, r.Key)
 		}

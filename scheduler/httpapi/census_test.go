@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -35,6 +36,6 @@ func TestServes(t *testing.T) {
 		if c.change != nil {
 			c.change(task)
 		}
-		require.Equal(t, c.serves, isServing(c.job, task), name)
+		require.Equal(t, c.serves, engine.IsServing(c.job, task), name)
 	}
 }

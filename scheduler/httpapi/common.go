@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/freshness"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 	"github.com/perigee-sched/perigee/scheduler/verify/sources"
@@ -27,7 +28,7 @@ type common struct {
 	browser  *taskexec.Browser
 	resolver *resolve.Resolver
 	sources  *sources.Checker
-	renewals renewals
+	finder   *attention.Finder
 
 	// beforeLogs caches a func() string by task, since live pages read the same failed deploys many times.
 	beforeLogs sync.Map

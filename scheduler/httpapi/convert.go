@@ -18,24 +18,25 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/events/cloudevent"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // apiJob returns the API's form of a job, with its spec if withSpec is set.
 func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, withSpec bool) api.Job {
-	facts := s.factsOf(v, r)
-	tasks := facts.tasks
+	facts := s.finder.FactsOf(v, r)
+	tasks := facts.Tasks
 	current, latest := v.Deploy(r.Key, r.Deploy), v.Deploy(r.Key, r.LastDeploy)
 	j := api.Job{
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
 		IntentRevision: r.IntentRevision(),
-		Deploy:         r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason,
-		Tasks:   facts.currentCounts(v, r),
+		Deploy:         r.Deploy, State: facts.State, Paused: r.Paused, PauseReason: r.PauseReason,
+		Tasks:   facts.CurrentCounts(v, r),
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),
-		DetailedState: jobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
-		ActiveRuns: facts.active, WaitingRuns: facts.waiting, Builds: s.buildsOf(v, r, facts).list,
-		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),
+		DetailedState: attention.JobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
+		ActiveRuns: facts.Active, WaitingRuns: facts.Waiting, Builds: s.buildsOf(v, r, facts).List,
+		LastResult: attention.LastResult(r), Attention: callerOf(ctx).redactAttention(s.finder.OfJob(v, r, facts)),
 	}
 	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)
@@ -120,7 +121,7 @@ func envOf(r *record.Run) map[string]string {
 func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) api.Task {
 	t := api.Task{
 		ID: r.Id, Job: r.Job, Deploy: r.Deploy, Run: r.Run, Attempt: int(r.Attempt),
-		State: enumName(taskStates, int32(r.State)), Ready: isServing(v.Job(r.Job), r),
+		State: enumName(taskStates, int32(r.State)), Ready: engine.IsServing(v.Job(r.Job), r),
 		Message: callerOf(ctx).withoutPreemptor(r.Message), Reason: r.Reason, Check: r.Check,
 		CheckFailures: int(r.CheckFailures), ReadyCheck: r.GetReadyCheck(), ReadyFailures: int(r.ReadyFailures),
 		ReadyWait: readyWaitOf(r),
@@ -128,7 +129,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),
 		ReadyAt: record.OptionalTime(r.ReadyAt), EndedAt: record.OptionalTime(r.EndedAt), Sandbox: r.SandboxDir(),
 		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs), Artifacts: r.Artifacts(),
-		DetailedState: instanceStatus(v, v.Job(r.Job), r), Restarts: int(r.Restarts),
+		DetailedState: attention.InstanceStatus(v, v.Job(r.Job), r), Restarts: int(r.Restarts),
 	}
 	if r.Run == "" {
 		n := int(r.Instance)
@@ -299,4 +300,12 @@ func holdOf(rec *record.Hold) *api.AgentHold {
 		h.State = api.AgentDraining
 	}
 	return h
+}
+
+// readyWaitOf returns api.Task.ReadyWait. The record keeps its last value after the task stops.
+func readyWaitOf(t *record.Task) string {
+	if t.State != record.TaskState_TASK_STATE_RUNNING || t.StopAt != 0 {
+		return ""
+	}
+	return t.ReadyWait()
 }

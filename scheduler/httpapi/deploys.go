@@ -48,7 +48,7 @@ func (s deployHandlers) listDeploys(
 	// Few deploys are retained per job, so collect them and iterate in reverse.
 	var deploys []*record.Deploy
 	v.Deploys(r.Key, func(d *record.Deploy) bool { deploys = append(deploys, d); return true })
-	tasks := s.factsOf(v, r).tasks
+	tasks := s.finder.FactsOf(v, r).Tasks
 	out, err := page(in.Paging, func(_ string, yield func(string, *record.Deploy) bool) {
 		for _, d := range slices.Backward(deploys) {
 			if n := uint64(d.Number); n < before && !yield(strconv.FormatUint(n, 10), d) {

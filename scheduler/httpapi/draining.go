@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -124,10 +125,10 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 
 // replacementOf returns the newer task of t's instance and generation that is meant to stay, or nil.
 func replacementOf(v *engine.View, t *record.Task) (next *record.Task) {
-	gens := newGenerations(v, t.Job)
+	gens := attention.NewGenerations(v, t.Job)
 	v.JobTasks(t.Job, "", func(o *record.Task) bool {
 		isNewer := o.Run == "" && o.Instance == t.Instance && o.Attempt > t.Attempt
-		if isNewer && !o.State.Terminal() && o.StopAt == 0 && gens.get(o.Deploy) == gens.get(t.Deploy) {
+		if isNewer && !o.State.Terminal() && o.StopAt == 0 && gens.Get(o.Deploy) == gens.Get(t.Deploy) {
 			next = o
 		}
 		return true

@@ -85,7 +85,7 @@ func (s *common) blockingDeploy(v *engine.View, op core.Op, number uint32) *api.
 	for _, job := range jobsOf(op) {
 		r, d := v.Job(job), v.Deploy(job, number)
 		if r != nil && d != nil && !d.State.Terminal() {
-			out := s.apiDeploy(v, d, r, s.factsOf(v, r).tasks)
+			out := s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks)
 			return &out
 		}
 	}

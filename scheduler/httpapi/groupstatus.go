@@ -10,7 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// This file reports deploy groups outside their own routes: with their jobs, and as problems.
+// This file reports deploy groups outside their own routes: with their jobs, and for metrics.
 
 // membershipOf returns the group that may still change a job, or nil. Like a deploy, it tells only the ID of a group
 // that the caller may not see.
@@ -47,22 +47,6 @@ func groupEffect(g *record.Group, m *record.GroupMember) string {
 		return "is rolling back, and will remove this job"
 	}
 	return "is rolling back its change of this job"
-}
-
-// groupProblems returns the unresolved failures of the deploy groups that a caller may see.
-func groupProblems(v *engine.View, c *caller) (all []api.Attention) {
-	now := time.Now().UnixMilli()
-	for g := range v.Groups {
-		if group.UnresolvedFailure(g, now) != "" && c.seesGroup(g) {
-			all = append(all, groupProblem(g))
-		}
-	}
-	return all
-}
-
-func groupProblem(g *record.Group) api.Attention {
-	return api.Attention{Reason: api.AttentionDeployFailed, DeployGroup: g.Id, At: record.OptionalTime(g.EndedAt),
-		Message: problemMessage("the group "+group.DescribeOutcome(g.State), g.Reason)}
 }
 
 // FailedGroupJobs returns the jobs that have failed a deploy group which still needs attention, for metrics. They may

@@ -30,6 +30,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/events/webhook"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
+	"github.com/perigee-sched/perigee/scheduler/problemscan"
 	"github.com/perigee-sched/perigee/scheduler/store/journal/memory"
 	leases "github.com/perigee-sched/perigee/scheduler/store/lease/memory"
 	"github.com/perigee-sched/perigee/scheduler/verify/gate"
@@ -52,6 +53,7 @@ type world struct {
 	handler atomic.Pointer[http.Handler] // of one scheduler of a pair
 
 	webhooks *webhook.Runner
+	renewals problemscan.Renewals
 	stop     func()
 }
 
@@ -105,7 +107,7 @@ func beginWithConfig(t testing.TB, storage *memory.Storage, cfg core.Config, cha
 	running.Go(func() { _ = w.webhooks.Run(ctx) }) // never fails
 	w.options = httpapi.Options{
 		Scheduler: w.engine, Cluster: "test", Policy: cfg.Policy, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
-		Metrics: prometheus.NewRegistry(), Webhooks: w.webhooks,
+		Metrics: prometheus.NewRegistry(), Webhooks: w.webhooks, TokensIssued: w.renewals.MarkIssued,
 	}
 	for _, c := range change {
 		c(w)

@@ -50,14 +50,6 @@ func (s identityHandlers) getIssuer(
 	return reply(s.Issuer.Status(v)), nil
 }
 
-// issuerProblems returns the issuer's problem, if it has one.
-func (s *common) issuerProblems(v *engine.View) []api.Attention {
-	if text := s.Issuer.Status(v).Problem; text != "" {
-		return []api.Attention{{Reason: api.AttentionIdentityFailing, Message: text}}
-	}
-	return nil
-}
-
 func (s identityHandlers) createKey(ctx context.Context, _ *struct{}) (*opResponse[api.Issuer], error) {
 	if s.Issuer == nil {
 		return nil, errNoIssuer()

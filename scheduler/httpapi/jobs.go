@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -79,16 +80,16 @@ func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsIn
 		return false
 	}
 	if in.Kind != "" || in.State != "" || in.Failing {
-		f := s.factsOf(v, r)
-		if in.Kind != "" && in.Kind != string(f.kind) || in.State != "" && in.State != f.state ||
-			in.Failing && f.tasks.Failing+f.tasks.Unreachable == 0 {
+		f := s.finder.FactsOf(v, r)
+		if in.Kind != "" && in.Kind != string(f.Kind) || in.State != "" && in.State != f.State ||
+			in.Failing && f.Tasks.Failing+f.Tasks.Unreachable == 0 {
 			return false
 		}
 	}
-	if in.Status != "" && !matchesStatus(in.Status, jobStatus(r, s.factsOf(v, r))) {
+	if in.Status != "" && !matchesStatus(in.Status, attention.JobStatus(r, s.finder.FactsOf(v, r))) {
 		return false
 	}
-	if in.Attention && len(s.attentionOf(v, r, s.factsOf(v, r))) == 0 {
+	if in.Attention && len(s.finder.OfJob(v, r, s.finder.FactsOf(v, r))) == 0 {
 		return false
 	}
 	if len(in.Label) == 0 && in.After == "" {

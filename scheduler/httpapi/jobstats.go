@@ -3,6 +3,7 @@ package httpapi
 import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -26,12 +27,12 @@ func (s *common) JobStats(yield func(JobStats) bool) {
 		if r.OneOff != "" {
 			return true
 		}
-		f := s.factsOf(v, r)
-		out := JobStats{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.currentCounts(v, r),
-			Wanted: wantedInstances(r, f), Production: s.isProduction(r.Key),
-			Schedule: f.schedule, SucceededAt: r.Results.GetSucceededAt()}
+		f := s.finder.FactsOf(v, r)
+		out := JobStats{Job: r.Key, Kind: f.Kind, CreatedAt: r.CreatedAt, Tasks: f.CurrentCounts(v, r),
+			Wanted: attention.WantedInstances(r, f), Production: s.isProduction(r.Key),
+			Schedule: f.Schedule, SucceededAt: r.Results.GetSucceededAt()}
 		if r.Workflow == "" {
-			out.Attention = s.attentionOf(v, r, f)
+			out.Attention = s.finder.OfJob(v, r, f)
 		}
 		return yield(out)
 	})
@@ -43,7 +44,7 @@ func (s *common) RepositoryProblems(yield func(string, int) bool) {
 		return
 	}
 	for _, r := range s.Repositories.List(s.Scheduler.View(), nil) {
-		if !yield(r.Name, len(repositoryProblems([]api.Repository{r}))) {
+		if !yield(r.Name, len(attention.OfRepositories([]api.Repository{r}))) {
 			return
 		}
 	}

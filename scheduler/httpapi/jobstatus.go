@@ -11,26 +11,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// jobStatus refines a job's state with its failures and results.
-func jobStatus(r *record.Job, f *jobFacts) string {
-	switch f.state {
-	case "running", "waiting":
-		if f.kind == api.KindService &&
-			(r.Failing || f.neverReady || f.tasks.Failing+f.tasks.Unhealthy+f.tasks.Unready > 0) {
-			return "failing"
-		}
-		if f.kind == api.KindService && f.tasks.live == 0 &&
-			f.latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED {
-			return "failed"
-		}
-	case "idle":
-		if last := lastResult(r); last != nil {
-			return last.State
-		}
-	}
-	return f.state
-}
-
 func matchesStatus(filter, status string) bool {
 	return filter == status || filter == "idle" && (status == "succeeded" || status == "cancelled")
 }
@@ -57,10 +37,10 @@ func (s *common) deployFailure(v *engine.View, r *record.Job) string {
 	if v.Deploy(r.GetKey(), r.GetLastDeploy()).GetState() != record.DeployState_DEPLOY_STATE_FAILED {
 		return ""
 	}
-	f := s.factsOf(v, r)
-	d := s.apiDeploy(v, f.latest, r, f.tasks)
+	f := s.finder.FactsOf(v, r)
+	d := s.apiDeploy(v, f.Latest, r, f.Tasks)
 	j := api.Job{Job: r.Key, Deploy: r.Deploy, LatestDeploy: &d, Paused: r.Paused, Instances: d.Instances,
-		Tasks: f.tasks.Counts}
+		Tasks: f.Tasks.Counts}
 	return j.DeployFailure()
 }
 
@@ -87,7 +67,7 @@ func (s *common) runState(v *engine.View, r *record.Run) (state, reason string) 
 	if r.State == record.RunState_RUN_STATE_ACTIVE && v.Task(r.Task).GetState() == record.TaskState_TASK_STATE_PENDING {
 		j := v.Job(r.Job)
 		p := s.specs.Get(v.Deploy(r.Job, j.GetDeploy()))
-		if p != nil && p.Spec.MaxRunning > 0 && s.factsOf(v, j).placed >= int64(p.Spec.MaxRunning) {
+		if p != nil && p.Spec.MaxRunning > 0 && s.finder.FactsOf(v, j).Placed >= int64(p.Spec.MaxRunning) {
 			reason = fmt.Sprintf("waits for another run to end: max_running is %d", p.Spec.MaxRunning)
 			if r.Stayed {
 				reason += "; " + r.Reason

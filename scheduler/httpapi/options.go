@@ -85,6 +85,8 @@ type Options struct {
 	Vault func(ctx context.Context, t *record.Task, spec *api.Spec) (*api.VaultAccess, error)
 	// Issuer signs and verifies the identity tokens of tasks; nil without workload identity.
 	Issuer *identity.Issuer
+	// TokensIssued is called with the ID of each task that gets identity tokens. It may be nil.
+	TokensIssued func(task string)
 	// MarathonProblem returns why Marathon's API does not list a job as its labels ask, or ""; nil in tests.
 	MarathonProblem func(job string) string
 	// TLS configures the API's own listener; nil means plain HTTP.

@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/query/plan"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
@@ -83,7 +84,7 @@ func (s *common) queryWarnings(ctx context.Context, spec *api.Spec) []string {
 		return nil
 	}
 	if problem := s.Autoscaler.CheckQuery(ctx, spec.Job, spec.WithDefaults().Autoscale); problem != "" {
-		return []string{problemMessage("autoscale." + problem)}
+		return []string{attention.Message("autoscale." + problem)}
 	}
 	return nil
 }

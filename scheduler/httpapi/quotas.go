@@ -87,8 +87,8 @@ func (s quotaHandlers) quotasOf(v *engine.View, c *caller, include func(team str
 		case p != nil && p.Spec.IsStateful():
 			add(r.Key, placement.ChargeOf(&p.Spec))
 		default:
-			f := s.factsOf(v, r)
-			add(r.Key, placement.Charge{Amounts: f.requested, Ports: f.ports})
+			f := s.finder.FactsOf(v, r)
+			add(r.Key, placement.Charge{Amounts: f.Requested, Ports: f.Ports})
 		}
 		return true
 	})

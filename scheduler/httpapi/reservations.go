@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -64,21 +63,4 @@ func idleReservations(v *engine.View, job string) (sum placement.Amounts) {
 		return true
 	})
 	return sum
-}
-
-// reservationProblems reports a misplaced instance, and a restored job whose spec is older than one of its volumes.
-func reservationProblems(v *engine.View, j *record.Job) (all []api.Attention) {
-	v.JobVolumes(j.Key, func(r *record.Volume) bool {
-		if r.Adopted && r.Task == "" && r.IsAttached() && r.Orphaned != "" {
-			all = append(all, api.Attention{Reason: api.AttentionVolumeUnavailable, Volume: r.Id,
-				Message: fmt.Sprintf("volume %s of instance %d is newer than the restored backup, and is not used, "+
-					"since %s: deploy the newest spec, or run `perigee volume abandon %s`",
-					r.Name, r.Instance, r.Orphaned, r.Id)})
-		}
-		return all == nil
-	})
-	if j.Misplaced != "" {
-		all = append(all, api.Attention{Reason: api.AttentionMisplaced, Message: j.Misplaced})
-	}
-	return all
 }

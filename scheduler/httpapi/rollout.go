@@ -11,18 +11,19 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
 
 // apiDeploy returns the API's form of a deploy of job r, without its spec and the progress of each instance.
-func (s *common) apiDeploy(v *engine.View, d *record.Deploy, r *record.Job, tasks taskCounts) api.Deploy {
+func (s *common) apiDeploy(v *engine.View, d *record.Deploy, r *record.Job, tasks attention.TaskCounts) api.Deploy {
 	out := deployOf(d)
 	p := s.specs.Get(d)
 	if p == nil || p.Spec.Kind != api.KindService {
 		return out
 	}
-	out.Updated, out.Instances = tasks.ready[d.TaskGeneration()], int(r.Instances)
+	out.Updated, out.Instances = tasks.Proven[d.TaskGeneration()], int(r.Instances)
 	if t := beforeTask(v, d); t != nil {
 		out.Before.Task = t.Id
 	}
@@ -47,7 +48,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 
 // deployWithProgress is like apiDeploy, but includes the progress of each instance.
 func (s *common) deployWithProgress(v *engine.View, d *record.Deploy, r *record.Job) api.Deploy {
-	out := s.apiDeploy(v, d, r, s.factsOf(v, r).tasks)
+	out := s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks)
 	out.Mirrors = mirrorsWithTasks(v, d)
 	if out.Rollout != nil {
 		out.Rollout = newLiveRollout(v, d, r, v.Rollout(r.Key), &s.specs.Get(d).Spec).toAPI()
@@ -95,14 +96,14 @@ func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record
 	g.step = g.policy.Step(rec.Step, int(r.Instances))
 	g.members = steps.MembersOf(r, rec, g.step)
 	g.mesosAwaySince = v.Leader().MesosAwaySince(time.Now())
-	gens := newGenerations(v, r.Key)
+	gens := attention.NewGenerations(v, r.Key)
 	if rec.Back != 0 {
-		g.rollbackGen = gens.get(rec.Back)
+		g.rollbackGen = gens.Get(rec.Back)
 	}
 	g.slots = make([]slot, r.Instances)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		if i, ok := r.PositionOf(t.Instance); ok && t.Run == "" && !t.IsPresumedLost() {
-			g.slots[i].add(t, gens.get(t.Deploy), g)
+			g.slots[i].add(t, gens.Get(t.Deploy), g)
 		}
 		return true
 	})
@@ -117,8 +118,8 @@ func (s *slot) add(t *record.Task, gen uint32, g *liveRollout) {
 		}
 		return
 	}
-	s.ready = s.ready || gen == g.gen && isProven(t)
-	s.rollbackReady = s.rollbackReady || g.rollbackGen != 0 && gen == g.rollbackGen && isProven(t)
+	s.ready = s.ready || gen == g.gen && engine.IsProven(t)
+	s.rollbackReady = s.rollbackReady || g.rollbackGen != 0 && gen == g.rollbackGen && engine.IsProven(t)
 	other := t
 	if s.newest == nil || s.prefers(t, gen, g.wantedGen()) {
 		other = s.newest
@@ -346,7 +347,7 @@ func (g *liveRollout) progress(i int) api.InstanceProgress {
 	out.Moved = s.newest != nil && s.gen == g.gen || !g.isRollingBack() && g.members.Has(i)
 	if t := s.newest; t != nil {
 		out.Deploy, out.Task, out.State, out.Host = t.Deploy, t.Id, enumName(taskStates, int32(t.State)), t.Host
-		out.Ready = isProven(t)
+		out.Ready = engine.IsProven(t)
 		if !out.Ready {
 			out.Message = notReadyReason(t)
 		}

@@ -36,7 +36,7 @@ func (s clusterHandlers) search(
 	}
 	found, more := s.searchIndex.Find(v, search.Query{
 		Words: words, Sees: callerOf(ctx).sees, Limit: cmp.Or(in.Limit, maxSearchResults),
-		Builds: func(r *record.Job) []string { return s.buildsOf(v, r, s.factsOf(v, r)).terms },
+		Builds: func(r *record.Job) []string { return s.buildsOf(v, r, s.finder.FactsOf(v, r)).Terms },
 	})
 	out := reply(api.SearchResults{Items: make([]api.SearchResult, len(found)), More: more})
 	for i, m := range found {

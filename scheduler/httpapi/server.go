@@ -27,6 +27,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
+	"github.com/perigee-sched/perigee/scheduler/store/lease"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/signature"
@@ -76,6 +78,9 @@ func New(o Options) (*Server, error) {
 	if o.Keys == nil {
 		o.Keys = func() *secrets.Keys { return new(secrets.Keys) }
 	}
+	if o.TokensIssued == nil {
+		o.TokensIssued = func(string) {}
+	}
 	if o.PastUsage == nil {
 		o.PastUsage = &rollup.Archive{Store: new(rollup.Memory), Now: func() int64 { return time.Now().UnixMilli() }}
 	}
@@ -95,6 +100,7 @@ func New(o Options) (*Server, error) {
 		ctx:     ctx,
 		pulls:   &pulls{ctx: ctx, active: map[pullKey]*pull{}},
 	}
+	shared.finder = &attention.Finder{Specs: shared.specs, Issuer: o.Issuer, MarathonProblem: o.MarathonProblem}
 	shared.resolver = shared.newResolver()
 	shared.sources = sources.New(o.Scheduler, shared.resolver, o.Log)
 	others := &peers{shared, peerTransport(o.PeerTLS)}
@@ -124,6 +130,14 @@ func New(o Options) (*Server, error) {
 
 // Handler returns the handler of the whole API.
 func (s *Server) Handler() http.Handler { return s.handler }
+
+// Finder returns the source of the problems that the API reports.
+func (s *Server) Finder() *attention.Finder { return s.finder }
+
+// AbsentSchedulers returns the schedulers that were known recently, and are not among members.
+func (s *Server) AbsentSchedulers(members []lease.Member) []lease.Member {
+	return s.monitor.Absent(members)
+}
 
 // UsagePeers returns the other live schedulers, as sources of past usage.
 func (s *Server) UsagePeers() (all []rollup.Source) {

@@ -26,7 +26,7 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 		Changed: result.Changed, Created: result.Created, Revision: result.Revision, Warnings: result.Warnings,
 	})
 	if r, d := v.Job(result.Job), v.Deploy(result.Job, result.Deploy); r != nil && d != nil {
-		out.Body.Deploy = s.apiDeploy(v, d, r, s.factsOf(v, r).tasks)
+		out.Body.Deploy = s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks)
 	}
 	if _, isSpec := op.(core.PutJob); isSpec && !result.Began {
 		out.Body.Scaling = scalingOf(v.Job(result.Job))
@@ -116,7 +116,8 @@ func (s deployHandlers) rollBack(
 // alreadyBackWarnings warns if a rollback leaves a healthy deploy, because the newest one is not in effect.
 func (s deployHandlers) alreadyBackWarnings(v *engine.View, job string) []string {
 	r := v.Job(job)
-	if r == nil || r.Deploy == r.LastDeploy || v.Rollout(job) != nil || s.factsOf(v, r).tasks.Ready < int(r.Instances) {
+	if r == nil || r.Deploy == r.LastDeploy || v.Rollout(job) != nil ||
+		s.finder.FactsOf(v, r).Tasks.Ready < int(r.Instances) {
 		return nil
 	}
 	return []string{fmt.Sprintf("deploy %d was not in effect, so this leaves deploy %d, whose instances are ready: "+

@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -48,14 +49,19 @@ func (s clusterHandlers) getSummary(
 // completeAttention merges the problems of repositories and deploy groups with those of jobs, and truncates the
 // problems and the impacts to the most urgent.
 func (s clusterHandlers) completeAttention(out *api.Summary, v *engine.View, c *caller) {
-	all := slices.Concat(quarantineProblems(out.Quarantines), s.clusterProblems(v), groupProblems(v, c))
+	all := slices.Concat(attention.OfQuarantines(out.Quarantines), s.finder.OfCluster(v),
+		attention.OfGroups(v, c.seesGroup))
 	if s.Repositories != nil {
-		all = append(all, repositoryProblems(s.Repositories.List(v, c.asReader()))...)
+		all = append(all, attention.OfRepositories(s.Repositories.List(v, c.asReader()))...)
 	}
 	for _, a := range all {
-		out.Impacts = append(out.Impacts, clusterImpact(a))
+		out.Impacts = append(out.Impacts, attention.ClusterImpact(a))
 	}
-	rankImpacts(out, c)
+	attention.RankImpacts(out)
+	for i := range out.Impacts {
+		cause := &out.Impacts[i].Cause
+		cause.Message = c.withoutPreemptor(cause.Message)
+	}
 	// Failed runs can be many, and must not displace an outage.
 	var runs []*api.Attention
 	for i, a := range out.Attention {
@@ -137,23 +143,25 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 		if n := len(out.Teams); n == 0 || out.Teams[n-1].Team != name {
 			out.Teams, used = append(out.Teams, api.Team{Team: name}), placement.Amounts{}
 		}
-		f := s.factsOf(v, r)
-		used = used.Plus(f.requested).Plus(v.Observed.Overhead.Times(f.placed)).Plus(idleReservations(v, r.Key))
-		if f.deploying != nil {
-			deploying = append(deploying, f.deploying)
+		f := s.finder.FactsOf(v, r)
+		used = used.Plus(f.Requested).Plus(v.Observed.Overhead.Times(f.Placed)).Plus(idleReservations(v, r.Key))
+		if f.Deploying != nil {
+			deploying = append(deploying, f.Deploying)
 		}
 		team := &out.Teams[len(out.Teams)-1]
 		team.Used = resources(used)
 		if r.Workflow == "" { // lists hide internal jobs, and their workflow reports their problems
-			out.Jobs[f.state]++
-			out.Statuses[jobStatus(r, f)]++
+			out.Jobs[f.State]++
+			out.Statuses[attention.JobStatus(r, f)]++
 			team.Jobs++
-			if problems := s.attentionOf(v, r, f); len(problems) > 0 {
+			if problems := s.finder.OfJob(v, r, f); len(problems) > 0 {
 				out.Attention = append(out.Attention, problems...)
-				out.Impacts = append(out.Impacts, s.impactOf(v, r, f, problems))
+				impact := attention.JobImpact(v, r, f, problems)
+				impact.Production = s.isProduction(r.Key)
+				out.Impacts = append(out.Impacts, impact)
 			}
 		}
-		counts := f.currentCounts(v, r)
+		counts := f.CurrentCounts(v, r)
 		addCounts(&team.Tasks, counts)
 		addCounts(&out.Tasks, counts)
 		return true
@@ -162,7 +170,7 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 	slices.SortStableFunc(deploying, func(a, b *record.Deploy) int { return cmp.Compare(b.CreatedAt, a.CreatedAt) })
 	for _, d := range deploying[:min(len(deploying), maxSummaryDeploys)] {
 		r := v.Job(d.Job)
-		out.Deploys = append(out.Deploys, s.apiDeploy(v, d, r, s.factsOf(v, r).tasks))
+		out.Deploys = append(out.Deploys, s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks))
 	}
 }
 

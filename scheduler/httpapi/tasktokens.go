@@ -72,7 +72,7 @@ func (s identityHandlers) taskTokens(ctx context.Context, req *api.IdentityToken
 		}
 		out.Tokens[file] = []byte(token)
 	}
-	s.renewals.markIssued(t.Id)
+	s.TokensIssued(t.Id)
 	if req.Renewal {
 		return out, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
 )
@@ -113,7 +114,7 @@ func (s clusterHandlers) forEachMeasured(
 	if s.Usage == nil {
 		return 0, 0
 	}
-	var lookup *resourceLookup
+	var lookup *attention.ResourceLookup
 	visit := func(t *record.Task) bool {
 		now, at, known := s.Usage.Latest(t.Id)
 		if !known && t.State == record.TaskState_TASK_STATE_RUNNING && matches(t) {
@@ -125,11 +126,11 @@ func (s clusterHandlers) forEachMeasured(
 		if !known || !matches(t) {
 			return true
 		}
-		if lookup == nil || lookup.job != t.Job {
-			lookup = s.newResourceLookup(v, t.Job)
+		if lookup == nil || lookup.Job() != t.Job {
+			lookup = attention.NewResourceLookup(s.specs, v, t.Job)
 		}
 		u := &resourceUsage{task: t, tasks: 1, now: now, at: at, hour: s.Usage.Hour(t.Id)}
-		if need := lookup.get(t); need != nil {
+		if need := lookup.Get(t); need != nil {
 			u.requested = need.Plus(v.Observed.Overhead)
 		}
 		yield(u)

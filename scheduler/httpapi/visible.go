@@ -198,3 +198,11 @@ func (c *caller) hideTasks(pattern *regexp.Regexp, message string) string {
 func (c *caller) seesTask(name string) bool { return c.sees(path.Dir(name)) }
 
 var nameSegment = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
+// redactAttention hides the names of other teams' tasks in messages, in place.
+func (c *caller) redactAttention(all []api.Attention) []api.Attention {
+	for i := range all {
+		all[i].Message = c.withoutPreemptor(all[i].Message)
+	}
+	return all
+}

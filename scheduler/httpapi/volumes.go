@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -126,19 +125,6 @@ func volumeOf(v *engine.View, r *record.Volume) api.PersistentVolume {
 		out.Task = t.Id
 	}
 	return out
-}
-
-// volumeProblems returns the first problem among the volumes that a job needs.
-func volumeProblems(v *engine.View, job string) (all []api.Attention) {
-	v.JobVolumes(job, func(r *record.Volume) bool {
-		if r.IsAttached() && r.Orphaned == "" && r.Trouble() != "" {
-			all = append(all, api.Attention{Reason: api.AttentionVolumeUnavailable, Volume: r.Id,
-				At:      record.OptionalTime(r.UnreachableAt),
-				Message: fmt.Sprintf("volume %s of instance %d %s", r.Name, r.Instance, r.Trouble())})
-		}
-		return all == nil
-	})
-	return all
 }
 
 // volumeUsedBy returns a volume of a task, or nil.

@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"cmp"
@@ -25,18 +25,18 @@ func explainsShortage(a api.Attention) bool {
 
 // shortageProblems reports a lack of ready instances that no failed deploy, and none of the known problems, explains.
 func shortageProblems(
-	v *engine.View, r *record.Job, f *jobFacts, known []api.Attention, now time.Time,
+	v *engine.View, r *record.Job, f *Facts, known []api.Attention, now time.Time,
 ) []api.Attention {
-	wanted, ready, t := wantedInstances(r, f), f.tasks.Ready, f.shortage.task
+	wanted, ready, t := WantedInstances(r, f), f.Tasks.Ready, f.shortage.task
 	if ready >= wanted || f.shortage.first == 0 || slices.ContainsFunc(known, explainsShortage) {
 		return nil
 	}
 	hasLostAll := ready == 0 && f.shortage.hasServed
 	isRecent := now.Sub(millis(f.shortage.first)) < shortageGrace && !hasLostAll
-	isFirstStart := r.Stable == 0 && f.deploying != nil && f.tasks.Pending == 0
+	isFirstStart := r.Stable == 0 && f.Deploying != nil && f.Tasks.Pending == 0
 	awaitsOwnAgent := t.GetPin() != "" && t.Agent == "" && ready > 0 // coverageProblems allows more time for that
-	deployHasFailed := f.latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED &&
-		f.shortage.first <= f.latest.EndedAt
+	deployHasFailed := f.Latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED &&
+		f.shortage.first <= f.Latest.EndedAt
 	if isRecent || isFirstStart || awaitsOwnAgent || deployHasFailed {
 		return nil
 	}
@@ -57,21 +57,21 @@ func (s shortage) describe(v *engine.View, r *record.Job) string {
 	if t.StopAt != 0 {
 		detail = fmt.Sprintf("%s; `perigee kill %s --grace 0s` cuts that short", t.StopReason, t.Id)
 	}
-	return problemMessage(fmt.Sprintf("instance %d is %s", s.instance, instanceStatus(v, r, t)), detail)
+	return Message(fmt.Sprintf("instance %d is %s", s.instance, InstanceStatus(v, r, t)), detail)
 }
 
 // disconnectionProblems reports a shortage that no record shows: Mesos takes minutes to declare an agent unreachable.
 func disconnectionProblems(
-	v *engine.View, r *record.Job, f *jobFacts, known []api.Attention, now time.Time,
+	v *engine.View, r *record.Job, f *Facts, known []api.Attention, now time.Time,
 ) []api.Attention {
 	since := v.Observed.DisconnectedAt[r.Key]
 	isLasting := since != 0 && now.Sub(millis(since)) >= shortageGrace
 	if !isLasting || slices.ContainsFunc(known, explainsShortage) {
 		return nil
 	}
-	ready := f.currentCounts(v, r).Ready
-	disconnected := f.tasks.Ready - ready
-	if disconnected == 0 || ready >= wantedInstances(r, f) {
+	ready := f.CurrentCounts(v, r).Ready
+	disconnected := f.Tasks.Ready - ready
+	if disconnected == 0 || ready >= WantedInstances(r, f) {
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionInstancesMissing, At: record.OptionalTime(since),

@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"strings"
@@ -104,7 +104,7 @@ func describeLostAPI(t *record.Task) string {
 
 func credentialProblem(t *record.Task, problem string) []api.Attention {
 	return []api.Attention{{
-		Reason: api.AttentionCredentialsFailing, Task: t.Id, Message: problemMessage("task " + t.Id + " " + problem),
+		Reason: api.AttentionCredentialsFailing, Task: t.Id, Message: Message("task " + t.Id + " " + problem),
 	}}
 }
 

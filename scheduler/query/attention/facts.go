@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"slices"
@@ -8,92 +8,91 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/sources"
 )
 
-// The engine decides which tasks serve, because other consumers besides the API use it too.
-var isProven, isServing = engine.IsProven, engine.IsServing
-
-// taskCounts counts the live tasks of a job by their condition.
-type taskCounts struct {
+// TaskCounts counts the live tasks of a job by their condition.
+type TaskCounts struct {
 	api.Counts
-	live  int
-	ready map[uint32]int // by generation, which tasks of equivalent deploys share
+	live   int
+	Proven map[uint32]int // by generation, which tasks of equivalent deploys share
 }
 
-// jobFacts are the values derived from a job's own records: the job, its deploys and its tasks, or the runs of a
+// Facts are the values derived from a job's own records: the job, its deploys and its tasks, or the runs of a
 // workflow.
-type jobFacts struct {
-	tasks taskCounts
-	kind  api.Kind
-	state string
+type Facts struct {
+	Tasks TaskCounts
+	Kind  api.Kind
+	State string
 	// isBalanced means that its spec has a load balancer.
 	isBalanced bool
 	// neverReady means that some task fails to become ready.
 	neverReady bool
-	// active and waiting count the unfinished runs of a workflow.
-	active, waiting int
-	// deploying is the deploy in progress, or nil.
-	deploying *record.Deploy
-	// requested is the sum of the resources requested by tasks on agents, without their executors; placed is the number
+	// Active and Waiting count the unfinished runs of a workflow.
+	Active, Waiting int
+	// Deploying is the deploy in progress, or nil.
+	Deploying *record.Deploy
+	// Requested is the sum of the resources requested by tasks on agents, without their executors; Placed is the number
 	// of those tasks.
-	requested placement.Amounts
-	ports     int64
-	placed    int64
+	Requested placement.Amounts
+	Ports     int64
+	Placed    int64
 
 	// unplaced is the task that has waited longest for the agent that it is pinned to, or nil.
 	unplaced *record.Task
-	pinned   bool // some live task is pinned to an agent
+	Pinned   bool // some live task is pinned to an agent
 
 	// afterCrashes is the ready task that was the last to replace one in a crash loop, or nil.
 	afterCrashes *record.Task
 
 	shortage shortage // zero unless a service has fewer ready instances than it should
 
-	schedule                  *cron.Schedule // nil if the job has none
-	latest                    *record.Deploy // the newest deploy, or nil
-	quarantine                *record.Quarantine
+	Schedule                  *cron.Schedule // nil if the job has none
+	Latest                    *record.Deploy // the newest deploy, or nil
+	Quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
 	sourceProblems            []api.Attention
 	credentials               credentialFacts
 
-	builds atomic.Pointer[jobBuilds] // see buildsOf
+	// Builds caches the job's builds. The first reader that needs them stores them.
+	Builds atomic.Pointer[Builds]
 }
 
-// jobBuilds are the builds of a job's current deploy and of its tasks.
-type jobBuilds struct {
-	list  []api.Build
-	terms []string // by which a search finds them
+// Builds are the builds of a job's current deploy and of its tasks.
+type Builds struct {
+	List  []api.Build
+	Terms []string // by which a search finds them
 }
 
-// wantedInstances returns how many instances of a job should serve.
-func wantedInstances(r *record.Job, f *jobFacts) int {
-	if f.kind != api.KindService || r.Paused || r.Removing {
+// WantedInstances returns how many instances of a job should serve.
+func WantedInstances(r *record.Job, f *Facts) int {
+	if f.Kind != api.KindService || r.Paused || r.Removing {
 		return 0
 	}
 	return int(r.Instances)
 }
 
 // currentTaskProblems returns the problems of the job's live tasks, also those that cannot be cached.
-func (f *jobFacts) currentTaskProblems(v *engine.View, now time.Time) []api.Attention {
+func (f *Facts) currentTaskProblems(v *engine.View, now time.Time) []api.Attention {
 	return slices.Concat(f.taskProblems, f.credentials.problems(v.Cluster(), now))
 }
 
-// factsOf returns the facts about a job. It computes them once per change of the job, because lists need
+// FactsOf returns the facts about a job. It computes them once per change of the job, because lists need
 // them for all jobs.
-func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
+func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	memo := v.Memo(r.Key)
 	if memo != nil {
-		if cached, ok := memo.Load().(*jobFacts); ok {
+		if cached, ok := memo.Load().(*Facts); ok {
 			return cached
 		}
 	}
-	f, needs := new(jobFacts), s.newResourceLookup(v, r.Key)
+	f, needs := new(Facts), NewResourceLookup(s.Specs, v, r.Key)
 	var failingSidecar, oldest *record.Task
 	var checks failingChecks
-	f.tasks = countTasks(v, r, func(t *record.Task) {
+	f.Tasks = countTasks(v, r, func(t *record.Task) {
 		if failingSidecar == nil && sidecarFailure(t) != "" {
 			failingSidecar = t
 		}
@@ -106,36 +105,36 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 		}
 		f.credentials.add(v.Cluster(), t)
 		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
-		f.pinned = f.pinned || t.Pin != ""
+		f.Pinned = f.Pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
 			f.unplaced = t
 		}
-		if need := needs.get(t); t.Agent != "" && need != nil && !t.IsPresumedLost() {
-			f.requested, f.placed = f.requested.Plus(*need), f.placed+1
-			f.ports += int64(len(t.Ports))
+		if need := needs.Get(t); t.Agent != "" && need != nil && !t.IsPresumedLost() {
+			f.Requested, f.Placed = f.Requested.Plus(*need), f.Placed+1
+			f.Ports += int64(len(t.Ports))
 		}
 	})
-	if p := s.specs.Get(v.Deploy(r.Key, r.Deploy)); p != nil {
-		f.kind, f.schedule = p.Spec.Kind, p.Schedule
+	if p := s.Specs.Get(v.Deploy(r.Key, r.Deploy)); p != nil {
+		f.Kind, f.Schedule = p.Spec.Kind, p.Schedule
 		f.isBalanced = p.Spec.Balancer != nil
 	}
-	if f.tasks.Ready < wantedInstances(r, f) {
+	if f.Tasks.Ready < WantedInstances(r, f) {
 		f.shortage = shortageOf(v, r)
 	}
 	latest := v.Deploy(r.Key, r.LastDeploy)
 	if isInProgress(latest) {
-		f.deploying = latest
+		f.Deploying = latest
 	}
 	var blocked *record.Run
-	if f.kind == api.KindWorkflow {
+	if f.Kind == api.KindWorkflow {
 		blocked = f.countRuns(v, r.Key)
 	}
-	f.state = jobState(r, latest, f)
-	f.latest, f.quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
-	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r, blocked)
+	f.State = jobState(r, latest, f)
+	f.Latest, f.Quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
+	f.taskProblems, f.runProblems = taskProblems(v, r, f.Tasks.Counts, failingSidecar), runProblems(r, blocked)
 	f.taskProblems = append(f.taskProblems, checks.problems()...)
-	f.sourceProblems = sources.Attention(v, s.specs, r)
-	if f.kind == api.KindCron {
+	f.sourceProblems = sources.Attention(v, s.Specs, r)
+	if f.Kind == api.KindCron {
 		f.runProblems = append(f.runProblems, s.hungRunProblems(v, r, oldest)...)
 	}
 	if memo != nil {
@@ -144,12 +143,12 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 	return f
 }
 
-// currentCounts returns the counts of a job's tasks, of which those on disconnected agents are not ready. No record
+// CurrentCounts returns the counts of a job's tasks, of which those on disconnected agents are not ready. No record
 // says which those are, so this is not cached.
-func (f *jobFacts) currentCounts(v *engine.View, r *record.Job) api.Counts {
-	c := f.tasks.Counts
+func (f *Facts) CurrentCounts(v *engine.View, r *record.Job) api.Counts {
+	c := f.Tasks.Counts
 	for id := range v.Observed.Disconnected[r.Key] {
-		if t := v.Task(id); t != nil && isServing(r, t) {
+		if t := v.Task(id); t != nil && engine.IsServing(r, t) {
 			c.Ready--
 		}
 	}
@@ -157,13 +156,13 @@ func (f *jobFacts) currentCounts(v *engine.View, r *record.Job) api.Counts {
 }
 
 // countRuns counts the unfinished runs of a workflow, and returns the oldest blocked one, or nil.
-func (f *jobFacts) countRuns(v *engine.View, job string) (blocked *record.Run) {
+func (f *Facts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 	v.RunsDescending(job, "", func(r *record.Run) bool {
 		switch r.State {
 		case record.RunState_RUN_STATE_ACTIVE:
-			f.active++
+			f.Active++
 		case record.RunState_RUN_STATE_WAITING:
-			f.waiting++
+			f.Waiting++
 			if r.Blocked {
 				blocked = r
 			}
@@ -174,19 +173,21 @@ func (f *jobFacts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 	return blocked
 }
 
-// generations maps each deploy to its generation. Equivalent deploys, whose tasks need no replacement,
+// Generations maps each deploy to its generation. Equivalent deploys, whose tasks need no replacement,
 // share one.
-type generations struct {
+type Generations struct {
 	v    *engine.View
 	job  string
 	seen map[uint32]uint32
 }
 
-func newGenerations(v *engine.View, job string) generations {
-	return generations{v, job, map[uint32]uint32{}}
+// NewGenerations returns the generations of a job's deploys.
+func NewGenerations(v *engine.View, job string) Generations {
+	return Generations{v, job, map[uint32]uint32{}}
 }
 
-func (g generations) get(deploy uint32) uint32 {
+// Get returns the generation of a deploy.
+func (g Generations) Get(deploy uint32) uint32 {
 	gen, seen := g.seen[deploy]
 	if !seen {
 		gen = deploy
@@ -202,8 +203,8 @@ func (g generations) get(deploy uint32) uint32 {
 const crashLoopThreshold = 2
 
 // countTasks counts the live tasks of a job, and calls visit for each.
-func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) taskCounts {
-	c, gens := taskCounts{ready: map[uint32]int{}}, newGenerations(v, r.Key)
+func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) TaskCounts {
+	c, gens := TaskCounts{Proven: map[uint32]int{}}, NewGenerations(v, r.Key)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		if t.State.Terminal() {
 			return true
@@ -225,7 +226,7 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) taskCou
 		default:
 			c.Starting++
 		}
-		if isServing(r, t) {
+		if engine.IsServing(r, t) {
 			c.Ready++
 		}
 		if t.IsUnhealthy() {
@@ -237,8 +238,8 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) taskCou
 		if t.QuickFailures >= crashLoopThreshold && !t.Ready && !t.IsUnready() {
 			c.Failing++
 		}
-		if isProven(t) {
-			c.ready[gens.get(t.Deploy)]++
+		if engine.IsProven(t) {
+			c.Proven[gens.Get(t.Deploy)]++
 		}
 		return true
 	})
@@ -253,17 +254,17 @@ func isInProgress(d *record.Deploy) bool {
 }
 
 // jobState summarizes the state of a job in one word.
-func jobState(r *record.Job, latest *record.Deploy, f *jobFacts) string {
-	switch kind, tasks := f.kind, f.tasks; {
+func jobState(r *record.Job, latest *record.Deploy, f *Facts) string {
+	switch kind, tasks := f.Kind, f.Tasks; {
 	case r.Removing:
 		return "removing"
 	case r.Paused:
 		return "paused"
 	case isInProgress(latest):
 		return "deploying"
-	case f.active > 0:
+	case f.Active > 0:
 		return "running"
-	case f.waiting > 0:
+	case f.Waiting > 0:
 		return "waiting"
 	case tasks.live == 0 && (kind != api.KindService || r.Instances == 0):
 		return "idle"
@@ -275,25 +276,29 @@ func jobState(r *record.Job, latest *record.Deploy, f *jobFacts) string {
 	return "running"
 }
 
-// resourceLookup looks up the resources that a job's tasks request, without their executors.
-type resourceLookup struct {
-	s    *common
-	v    *engine.View
-	job  string
-	last uint32 // deploy of the last lookup; consecutive tasks mostly share it
-	need *placement.Amounts
-	spec *api.Spec
+// ResourceLookup looks up the resources that a job's tasks request, without their executors.
+type ResourceLookup struct {
+	specs *directory.Specs
+	v     *engine.View
+	job   string
+	last  uint32 // deploy of the last lookup; consecutive tasks mostly share it
+	need  *placement.Amounts
+	spec  *api.Spec
 }
 
-func (s *common) newResourceLookup(v *engine.View, job string) *resourceLookup {
-	return &resourceLookup{s: s, v: v, job: job}
+// NewResourceLookup returns a lookup for the tasks of one job.
+func NewResourceLookup(specs *directory.Specs, v *engine.View, job string) *ResourceLookup {
+	return &ResourceLookup{specs: specs, v: v, job: job}
 }
 
-// get returns the resources that a task requests, or nil if its spec is unknown.
-func (n *resourceLookup) get(t *record.Task) *placement.Amounts {
+// Job returns the job whose tasks it looks up.
+func (n *ResourceLookup) Job() string { return n.job }
+
+// Get returns the resources that a task requests, or nil if its spec is unknown.
+func (n *ResourceLookup) Get(t *record.Task) *placement.Amounts {
 	if t.Deploy != n.last {
 		n.last, n.need = t.Deploy, nil
-		if p := n.s.specs.Get(n.v.Deploy(n.job, t.Deploy)); p != nil {
+		if p := n.specs.Get(n.v.Deploy(n.job, t.Deploy)); p != nil {
 			need := placement.NeedsOf(&p.Spec)
 			n.need, n.spec = &need, &p.Spec
 		}

@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"fmt"
@@ -13,13 +13,10 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// This file finds the problems that need attention. Jobs, the summary and the metrics all report its results; the web
-// interface and the command line only display them.
-
-// attentionOf returns the problems of a job of any kind, the most severe first. For a healthy job it reads only the
+// OfJob returns the problems of a job of any kind, the most severe first. For a healthy job it reads only the
 // cached facts, since overviews call it for all jobs.
-func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []api.Attention) {
-	if q := f.quarantine; q != nil {
+func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Attention) {
+	if q := f.Quarantine; q != nil {
 		all = append(all, quarantineProblem(q.Reason, millis(q.At)))
 	}
 	if !r.Removing {
@@ -31,10 +28,10 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, dependencyProblems(v, r, f, now)...)
 		all = append(all, shortageProblems(v, r, f, all, now)...)
 		all = append(all, disconnectionProblems(v, r, f, all, now)...)
-		if f.active > 0 {
+		if f.Active > 0 {
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}
-		all = append(all, deployProblems(v, r.Intent, f.latest, now)...)
+		all = append(all, deployProblems(v, r.Intent, f.Latest, now)...)
 		all = append(all, f.sourceProblems...)
 		all = append(all, autoscaleProblems(r)...)
 		all = append(all, teardownProblems(r)...)
@@ -55,8 +52,8 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 const stableAfter = time.Minute
 
 // unstableProblems reports a crash loop between two crashes, before core counts the job as failing.
-func unstableProblems(v *engine.View, r *record.Job, f *jobFacts, now time.Time) []api.Attention {
-	isReported := r.Failing || f.tasks.Failing > 0
+func unstableProblems(v *engine.View, r *record.Job, f *Facts, now time.Time) []api.Attention {
+	isReported := r.Failing || f.Tasks.Failing > 0
 	if isReported || f.afterCrashes == nil || now.Sub(millis(f.afterCrashes.ReadyAt)) >= stableAfter {
 		return nil
 	}
@@ -64,14 +61,14 @@ func unstableProblems(v *engine.View, r *record.Job, f *jobFacts, now time.Time)
 }
 
 // workflowTaskProblems returns the first problem of each reason among the live tasks of a workflow's internal jobs.
-func (s *common) workflowTaskProblems(v *engine.View, workflow string) (all []api.Attention) {
+func (s *Finder) workflowTaskProblems(v *engine.View, workflow string) (all []api.Attention) {
 	prefix, seen := api.PartKey(workflow, ""), map[api.AttentionReason]bool{}
 	v.Jobs(prefix, func(r *record.Job) bool {
 		task, ok := strings.CutPrefix(r.Key, prefix)
 		if r.Workflow != workflow {
 			return ok
 		}
-		f, now := s.factsOf(v, r), time.Now()
+		f, now := s.FactsOf(v, r), time.Now()
 		for _, a := range append(dependencyProblems(v, r, f, now), f.currentTaskProblems(v, now)...) {
 			if !seen[a.Reason] {
 				seen[a.Reason], a.Message = true, task+": "+a.Message
@@ -84,7 +81,7 @@ func (s *common) workflowTaskProblems(v *engine.View, workflow string) (all []ap
 }
 
 // marathonProblems returns the problem that keeps a service from the routers that read Marathon's API.
-func (s *common) marathonProblems(job string) []api.Attention {
+func (s *Finder) marathonProblems(job string) []api.Attention {
 	if s.MarathonProblem == nil {
 		return nil
 	}
@@ -92,7 +89,7 @@ func (s *common) marathonProblems(job string) []api.Attention {
 	if problem == "" {
 		return nil
 	}
-	return []api.Attention{{Reason: api.AttentionUnlisted, Message: problemMessage("Marathon's API", problem)}}
+	return []api.Attention{{Reason: api.AttentionUnlisted, Message: Message("Marathon's API", problem)}}
 }
 
 func autoscaleProblems(r *record.Job) []api.Attention {
@@ -101,7 +98,7 @@ func autoscaleProblems(r *record.Job) []api.Attention {
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionAutoscaleFailing,
-		Message: problemMessage("autoscaling lacks data, and does not scale down", problem)}}
+		Message: Message("autoscaling lacks data, and does not scale down", problem)}}
 }
 
 // deployProblems returns the failure of a job's newest deploy, which may be nil.
@@ -127,41 +124,5 @@ func deployProblems(v *engine.View, last *record.Intent, d *record.Deploy, now t
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionDeployFailed, Deploy: d.Number, At: record.OptionalTime(d.EndedAt),
-		Message: problemMessage(fmt.Sprintf("deploy %d %s", d.Number, outcome), reason)}}
-}
-
-// repositoryProblems returns the problems of repositories, which must already be redacted for the caller.
-func repositoryProblems(repositories []api.Repository) (all []api.Attention) {
-	for _, r := range repositories {
-		if trouble := r.Trouble(); trouble != "" {
-			all = append(all, api.Attention{Reason: api.AttentionRepositoryFailing, Repository: r.Name, At: r.Since,
-				Message: problemMessage(trouble)})
-		}
-	}
-	return all
-}
-
-// quarantineProblems returns the quarantines of repositories and deploy groups. attentionOf reports quarantined jobs.
-func quarantineProblems(quarantines []api.Quarantine) (all []api.Attention) {
-	for _, q := range quarantines {
-		a := quarantineProblem(q.Reason, q.Since)
-		switch q.Kind {
-		case api.QuarantineRepository:
-			a.Repository = q.Name
-		case api.QuarantineGroup:
-			a.DeployGroup = q.Name
-		default:
-			continue
-		}
-		all = append(all, a)
-	}
-	return all
-}
-
-// redactAttention hides the names of other teams' tasks in messages, in place.
-func (c *caller) redactAttention(all []api.Attention) []api.Attention {
-	for i := range all {
-		all[i].Message = c.withoutPreemptor(all[i].Message)
-	}
-	return all
+		Message: Message(fmt.Sprintf("deploy %d %s", d.Number, outcome), reason)}}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"cmp"
@@ -21,12 +21,12 @@ func coverageProblems(v *engine.View, r *record.Job, unplaced *record.Task) []ap
 	switch {
 	case r.Paused:
 	case r.Uncovered != "":
-		return []api.Attention{{Reason: api.AttentionAgentsUncovered, Message: problemMessage(r.Uncovered)}}
+		return []api.Attention{{Reason: api.AttentionAgentsUncovered, Message: Message(r.Uncovered)}}
 	case unplaced != nil && time.Since(millis(queuedAt(unplaced))) >= uncoveredAfter:
 		host := cmp.Or(v.Agent(unplaced.Pin).GetHost(), unplaced.Pin)
 		return []api.Attention{{Reason: api.AttentionAgentsUncovered, Task: unplaced.Id,
 			At:      record.OptionalTime(queuedAt(unplaced)),
-			Message: problemMessage("an instance cannot start on "+host, v.Observed.Pinned[unplaced.Id])}}
+			Message: Message("an instance cannot start on "+host, v.Observed.Pinned[unplaced.Id])}}
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"github.com/perigee-sched/perigee/api"
@@ -46,13 +46,5 @@ func (f *failingChecks) problems() []api.Attention {
 		subject = english.Count(f.count, "task") + " fail checks, such as " + f.first.Id
 	}
 	return []api.Attention{{Reason: api.AttentionCheckFailing, Task: f.first.Id,
-		Message: problemMessage(subject, f.first.CheckFailure())}}
-}
-
-// readyWaitOf returns api.Task.ReadyWait. The record keeps its last value after the task stops.
-func readyWaitOf(t *record.Task) string {
-	if t.State != record.TaskState_TASK_STATE_RUNNING || t.StopAt != 0 {
-		return ""
-	}
-	return t.ReadyWait()
+		Message: Message(subject, f.first.CheckFailure())}}
 }

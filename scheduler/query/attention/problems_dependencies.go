@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"time"
@@ -9,7 +9,7 @@ import (
 )
 
 // dependencyProblems returns at most one outage of another system that holds a job up.
-func dependencyProblems(v *engine.View, r *record.Job, f *jobFacts, now time.Time) []api.Attention {
+func dependencyProblems(v *engine.View, r *record.Job, f *Facts, now time.Time) []api.Attention {
 	problem := r.DependencyWait
 	if problem == "" && f.isBalanced {
 		problem = v.Upstreams(r.Key).Problem(now.UnixMilli())
@@ -21,5 +21,5 @@ func dependencyProblems(v *engine.View, r *record.Job, f *jobFacts, now time.Tim
 	if problem == "" {
 		return nil
 	}
-	return []api.Attention{{Reason: api.AttentionDependencyFailing, Message: problemMessage(problem)}}
+	return []api.Attention{{Reason: api.AttentionDependencyFailing, Message: Message(problem)}}
 }

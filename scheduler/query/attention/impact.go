@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"cmp"
@@ -21,12 +21,13 @@ var impactLevels = []api.ImpactLevel{
 
 func impactRank(l api.ImpactLevel) int { return slices.Index(impactLevels, l) }
 
-// impactOf returns the impact of a job's most severe problem. problems must not be empty.
-func (s *common) impactOf(v *engine.View, r *record.Job, f *jobFacts, problems []api.Attention) api.Impact {
-	out := api.Impact{Production: s.isProduction(r.Key), Kind: f.kind, More: len(problems) - 1}
-	out.Wanted = wantedInstances(r, f)
+// JobImpact returns the impact of a job's most severe problem. problems must not be empty. The caller sets
+// its field Production.
+func JobImpact(v *engine.View, r *record.Job, f *Facts, problems []api.Attention) api.Impact {
+	out := api.Impact{Kind: f.Kind, More: len(problems) - 1}
+	out.Wanted = WantedInstances(r, f)
 	if out.Wanted > 0 {
-		out.Ready = f.currentCounts(v, r).Ready
+		out.Ready = f.CurrentCounts(v, r).Ready
 	}
 	for i, a := range problems {
 		if level := levelOf(a, &out, f); i == 0 || impactRank(level) < impactRank(out.Level) {
@@ -47,10 +48,10 @@ func (s *common) impactOf(v *engine.View, r *record.Job, f *jobFacts, problems [
 }
 
 // levelOf returns the level of one problem of a job whose instances are counted in job.
-func levelOf(a api.Attention, job *api.Impact, f *jobFacts) api.ImpactLevel {
+func levelOf(a api.Attention, job *api.Impact, f *Facts) api.ImpactLevel {
 	// A rollback has restored the old version, but any other failed deploy may have left instances down.
 	isFailedDeploy := a.Reason == api.AttentionDeployFailed &&
-		f.latest.GetState() != record.DeployState_DEPLOY_STATE_ROLLED_BACK
+		f.Latest.GetState() != record.DeployState_DEPLOY_STATE_ROLLED_BACK
 	if job.Ready < job.Wanted && (explainsShortage(a) || isFailedDeploy) {
 		if job.Ready == 0 {
 			return api.ImpactDown
@@ -59,10 +60,10 @@ func levelOf(a api.Attention, job *api.Impact, f *jobFacts) api.ImpactLevel {
 	}
 	switch a.Reason {
 	case api.AttentionTasksFailing, api.AttentionCheckFailing:
-		if f.kind != api.KindService {
+		if f.Kind != api.KindService {
 			return api.ImpactFailedRun
 		}
-		if f.deploying != nil { // the old instances still serve
+		if f.Deploying != nil { // the old instances still serve
 			return api.ImpactFailedChange
 		}
 		return api.ImpactDegraded
@@ -80,8 +81,8 @@ func levelOf(a api.Attention, job *api.Impact, f *jobFacts) api.ImpactLevel {
 	return api.ImpactAtRisk
 }
 
-// clusterImpact returns the impact of a problem that belongs to no job.
-func clusterImpact(a api.Attention) api.Impact {
+// ClusterImpact returns the impact of a problem that belongs to no job.
+func ClusterImpact(a api.Attention) api.Impact {
 	out := api.Impact{Level: api.ImpactAtRisk, Since: a.At, Cause: a}
 	if a.Reason == api.AttentionRepositoryFailing || a.Reason == api.AttentionDeployFailed {
 		out.Level = api.ImpactFailedChange
@@ -89,8 +90,8 @@ func clusterImpact(a api.Attention) api.Impact {
 	return out
 }
 
-// rankImpacts counts the impacts of a summary, sorts them, and keeps the most urgent.
-func rankImpacts(out *api.Summary, c *caller) {
+// RankImpacts counts the impacts of a summary, sorts them, and keeps the most urgent.
+func RankImpacts(out *api.Summary) {
 	counts := make([]api.ImpactCount, len(impactLevels))
 	for _, impact := range out.Impacts {
 		count := &counts[impactRank(impact.Level)]
@@ -103,10 +104,6 @@ func rankImpacts(out *api.Summary, c *caller) {
 	out.ImpactCounts = slices.DeleteFunc(counts, func(c api.ImpactCount) bool { return c.Total == 0 })
 	slices.SortStableFunc(out.Impacts, compareImpacts)
 	out.Impacts = out.Impacts[:min(len(out.Impacts), maxImpacts)]
-	for i := range out.Impacts {
-		cause := &out.Impacts[i].Cause
-		cause.Message = c.withoutPreemptor(cause.Message)
-	}
 }
 
 // compareImpacts orders by tier, then by level, then the newest first.

@@ -1,7 +1,8 @@
-package httpapi
+package problemscan
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -18,10 +19,10 @@ type apiURLScan struct {
 	absentSince map[string]time.Time // by URL
 }
 
-func (s *common) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (changes []core.APIURLChange) {
+func (s *Scanner) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (changes []core.APIURLChange) {
 	previous := scan.absentSince
 	scan.absentSince = map[string]time.Time{}
-	if !v.Leads || s.Issuer == nil {
+	if !v.Leads || s.Finder.Issuer == nil {
 		return nil
 	}
 	current, possible := s.apiURLs()
@@ -52,24 +53,34 @@ func (s *common) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (c
 }
 
 // apiURLs returns the URLs that lead to the API now, and those that a recent leader may have given to a task.
-func (s *common) apiURLs() (current, possible []string) {
+func (s *Scanner) apiURLs() (current, possible []string) {
 	status := s.Scheduler.Status()
-	current = []string{s.Issuer.APIURL}
+	current = []string{s.Finder.Issuer.APIURL}
 	for _, m := range status.Schedulers {
 		current = append(current, m.Address)
 	}
-	if hasSharedURL := s.Issuer.APIURL != status.Address; hasSharedURL {
-		return append(current, status.Address), []string{s.Issuer.APIURL}
+	if hasSharedURL := s.Finder.Issuer.APIURL != status.Address; hasSharedURL {
+		return append(current, status.Address), []string{s.Finder.Issuer.APIURL}
 	}
 	possible = slices.Clone(current)
-	for _, m := range s.monitor.Absent(status.Schedulers) {
+	for _, m := range s.Absent(status.Schedulers) {
 		possible = append(possible, m.Address)
 	}
 	slices.Sort(possible)
 	return current, slices.Compact(possible)
 }
 
-func (s *common) usesAPI(v *engine.View, t *record.Task) bool {
-	p := s.specs.Get(v.Deploy(t.Job, t.Deploy))
+func (s *Scanner) usesAPI(v *engine.View, t *record.Task) bool {
+	p := s.Finder.Specs.Get(v.Deploy(t.Job, t.Deploy))
 	return p != nil && p.Spec.Identity != nil && p.Spec.Identity.API
+}
+
+// reportAPIURLs records the tasks whose PERIGEE_API has left the cluster, or has returned.
+func (s *Scanner) reportAPIURLs(ctx context.Context, scan *apiURLScan) {
+	for batch := range slices.Chunk(s.scanAPIURLs(scan, s.Scheduler.View(), time.Now()), maxChanges) {
+		if _, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReportAPIURLs{Changes: batch}}); err != nil {
+			s.Log.Debug("cannot report outdated addresses of the API; retrying later", "error", err)
+			return
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package attention
 
 import (
 	"cmp"

@@ -1,0 +1,89 @@
+package attention
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// hungAfter is how long a cron's run may keep later ones from starting, if its spec sets no limit.
+const hungAfter = time.Hour
+
+// hungRunProblems reports a run that blocks the schedule of a cron, and that nothing else would end or report. oldest
+// is the live task that was launched first, or nil.
+func (s *Finder) hungRunProblems(v *engine.View, r *record.Job, oldest *record.Task) []api.Attention {
+	if oldest == nil || r.Paused {
+		return nil
+	}
+	current, launched := s.Specs.Get(v.Deploy(r.Key, r.Deploy)), s.Specs.Get(v.Deploy(r.Key, oldest.Deploy))
+	if current == nil || current.Schedule == nil || launched == nil {
+		return nil
+	}
+	schedule := current.Spec.Schedule
+	startsLaterRuns := schedule.Overlap == api.OverlapAllow || schedule.Overlap == api.OverlapReplace
+	hasLimit := launched.Spec.Timeout != 0 || schedule.SucceedWithin != 0
+	if startsLaterRuns || hasLimit {
+		return nil
+	}
+	due := current.Schedule.Next(millis(oldest.LaunchedAt).Add(hungAfter))
+	if due.IsZero() || due.Unix() > r.DecidedThrough {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionRunMissed, Task: oldest.Id, At: second(due.Unix()),
+		Message: fmt.Sprintf("scheduled runs do not start: an earlier one is still active, and has no timeout; "+
+			"`perigee cancel %s/%s` ends it", r.Key, oldest.Run)}}
+}
+
+// runProblems returns the unresolved failures that core has recorded for a job, newest first. blocked may be nil.
+func runProblems(r *record.Job, blocked *record.Run) (all []api.Attention) {
+	for _, set := range slices.Backward(r.Results.GetFailures()) {
+		f := set.Newest()
+		a := api.Attention{
+			Group: set.Group, Run: f.GetId(), At: record.OptionalTime(cmp.Or(f.GetEndedAt(), set.FailedAt)),
+		}
+		var summary string
+		switch {
+		case set.Group != "":
+			a.Reason, summary = api.AttentionGroupFailed,
+				english.Plural(set.Count(), "run", "runs")+" of "+set.Group+" failed"
+		case f.GetMissed():
+			a.Reason, summary = api.AttentionRunMissed, "run was missed"
+		default:
+			a.Reason, summary = api.AttentionRunFailed, "run failed"
+		}
+		if f.GetDate() != "" {
+			summary += " (" + f.Date + ")"
+		}
+		a.Message = Message(summary, f.GetParameters(), f.GetReason())
+		all = append(all, a)
+	}
+	if blocked != nil && !r.Paused {
+		all = append(all,
+			api.Attention{Reason: api.AttentionRunBlocked, Run: blocked.Id, At: record.OptionalTime(blocked.CreatedAt),
+				Message: Message("run is blocked", blocked.Reason)})
+	}
+	if r.Late && !r.Paused {
+		all = append(all, api.Attention{Reason: api.AttentionRunLate, At: second(r.AwaitsSuccess),
+			Message: "run is late: none has succeeded within schedule.succeed_within"})
+	}
+	return all
+}
+
+// teardownProblems returns the unresolved failures of a workflow's teardowns, newest first.
+func teardownProblems(r *record.Job) (all []api.Attention) {
+	for _, t := range slices.Backward(r.Results.GetFailedTeardowns()) {
+		summary := "resources may remain"
+		if r.Removing {
+			summary += ", and the removal waits until you mark the teardown"
+		}
+		all = append(all, api.Attention{Reason: api.AttentionTeardownFailed, Run: t.Run, Teardown: t.Task,
+			At: record.OptionalTime(t.FailedAt), Message: Message(summary, "teardown "+t.Reason)})
+	}
+	return all
+}

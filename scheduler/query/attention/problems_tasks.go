@@ -1,0 +1,95 @@
+package attention
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file describes the problems of a job's tasks, which are cached with its facts. Readers use Finder.OfJob.
+
+// sidecarFailure is api.Task.SidecarFailure for a record. It decodes nothing for healthy tasks.
+func sidecarFailure(r *record.Task) string {
+	reported := r.GetProcesses()
+	if !strings.Contains(reported, string(api.ProcessRestarting)) &&
+		!strings.Contains(reported, string(api.ProcessFailed)) && !strings.Contains(reported, `"check":`) {
+		return ""
+	}
+	t := api.Task{State: record.StateName(r.State)}
+	if json.Unmarshal([]byte(reported), &t.Processes) != nil {
+		return ""
+	}
+	return t.SidecarFailure()
+}
+
+// taskProblems returns the problems of a job's live tasks. sidecar is a task with a failing sidecar, or nil.
+func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *record.Task) (all []api.Attention) {
+	if counts.Failing > 0 || r.Failing {
+		all = append(all, failingTasksProblem(v, r.Key, counts.Failing))
+	}
+	if counts.Unreachable > 0 {
+		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_UNREACHABLE)
+		detail := "Mesos has lost contact with the agent on " + t.Host // its "health check" is not the job's
+		if n := counts.UnconfirmedEndpoints; n > 0 {
+			detail = "most agents vanished together, so check the network of the Mesos master; " +
+				english.Plural(n, "endpoint stays", "endpoints stay") + " in routing, unconfirmed"
+		}
+		all = append(all,
+			api.Attention{Reason: api.AttentionTasksUnreachable, Task: t.Id, At: record.OptionalTime(t.StateAt),
+				Message: Message(english.Plural(counts.Unreachable, "task is", "tasks are")+" unreachable",
+					detail)})
+	}
+	if sidecar != nil {
+		all = append(all, api.Attention{Reason: api.AttentionSidecarFailing, Task: sidecar.Id,
+			Message: Message(sidecarFailure(sidecar))})
+	}
+	return all
+}
+
+// failingTasksProblem describes a crash loop. failing counts the tasks in it that are not ready.
+func failingTasksProblem(v *engine.View, job string, failing int) api.Attention {
+	summary := "instances failed repeatedly, and are not stable yet"
+	if failing > 0 {
+		summary = english.Plural(failing, "task keeps failing", "tasks keep failing")
+	}
+	t := newestTask(v, job, record.TaskState_TASK_STATE_FAILED)
+	if t == nil {
+		t = newestTask(v, job, record.TaskState_TASK_STATE_LOST)
+	}
+	if host := sharedHost(v, job, t.GetDeploy()); host != "" {
+		summary += " (on " + host + ")"
+	}
+	return api.Attention{Reason: api.AttentionTasksFailing, Task: t.GetId(), At: record.OptionalTime(t.GetEndedAt()),
+		Message: Message(summary, t.GetMessage())}
+}
+
+// newestTask returns the job's task that entered a state last, or nil if none is in it.
+func newestTask(v *engine.View, job string, state record.TaskState) (newest *record.Task) {
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		if t.State == state && t.StateAt >= newest.GetStateAt() {
+			newest = t
+		}
+		return true
+	})
+	return newest
+}
+
+// sharedHost returns the host of a job's failed tasks, or "" unless there are several, and all on that host.
+func sharedHost(v *engine.View, job string, deploy uint32) (host string) {
+	failures := map[string]int{}
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		if t.Deploy == deploy && t.Fault != record.Fault_FAULT_UNSPECIFIED {
+			host = t.Host
+			failures[host]++
+		}
+		return len(failures) <= 1
+	})
+	if len(failures) > 1 || failures[host] < 2 {
+		return ""
+	}
+	return host
+}

@@ -1,0 +1,83 @@
+package attention
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// InstanceStatus returns the condition of a service's live task in one word, or "" for any other task.
+func InstanceStatus(v *engine.View, r *record.Job, t *record.Task) string {
+	switch {
+	case t.Run != "" || t.State.Terminal():
+		return ""
+	case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
+		return "unreachable"
+	case t.StopAt != 0 || t.State == record.TaskState_TASK_STATE_KILLING:
+		return "stopping"
+	case engine.IsServing(r, t) && (t.CheckFailure() != "" || sidecarFailure(t) != ""):
+		return "degraded"
+	case engine.IsServing(r, t):
+		return "ready"
+	case engine.IsProven(t): // a blue-green deploy keeps it out of the endpoints
+		return "standby"
+	case t.IsUnhealthy():
+		return "failing"
+	case t.IsUnready():
+		return "unready"
+	case t.QuickFailures >= crashLoopThreshold || failsToBecomeReady(v, t):
+		return "failing"
+	case t.State != record.TaskState_TASK_STATE_PENDING:
+		return "starting"
+	case t.QuickFailures > 0:
+		return "restarting"
+	}
+	return "pending"
+}
+
+// JobStatus refines a job's state with its failures and results.
+func JobStatus(r *record.Job, f *Facts) string {
+	switch f.State {
+	case "running", "waiting":
+		if f.Kind == api.KindService &&
+			(r.Failing || f.neverReady || f.Tasks.Failing+f.Tasks.Unhealthy+f.Tasks.Unready > 0) {
+			return "failing"
+		}
+		if f.Kind == api.KindService && f.Tasks.live == 0 &&
+			f.Latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED {
+			return "failed"
+		}
+	case "idle":
+		if last := LastResult(r); last != nil {
+			return last.State
+		}
+	}
+	return f.State
+}
+
+// LastResult returns a job's newest unresolved failure, or else how its last run ended. It is nil before the first.
+func LastResult(r *record.Job) *api.RunResult {
+	if sets := r.Results.GetFailures(); len(sets) > 0 {
+		set := slices.MaxFunc(sets, func(a, b *record.FailureSet) int { return cmp.Compare(a.FailedAt, b.FailedAt) })
+		result := &api.RunResult{State: "failed", Group: set.Group, EndedAt: millis(set.FailedAt)}
+		if f := set.Newest(); set.Group == "" {
+			result.Run, result.EndedAt = f.GetId(), millis(f.GetEndedAt())
+			if f.GetMissed() {
+				result.State = "missed"
+			}
+		}
+		return result
+	}
+	last := r.Results.GetLast()
+	if last == nil {
+		return nil
+	}
+	result := &api.RunResult{State: "succeeded", Run: last.Run, Group: last.Group, EndedAt: millis(last.EndedAt)}
+	if last.Cancelled {
+		result.State = "cancelled"
+	}
+	return result
+}
