@@ -111,7 +111,7 @@ func (w *world) requireDeclared(method, path string, status int) {
 	for _, r := range w.routes() {
 		if strings.EqualFold(r.method, method) && r.pattern.MatchString(path) {
 			require.Contains(w, r.Responses, strconv.Itoa(status),
-				"%s %s answered a status that its description does not declare: see describestatuses.go", method, path)
+				"%s %s answered a status that its description does not declare: see openapi_describe.go", method, path)
 			return
 		}
 	}

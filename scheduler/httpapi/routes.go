@@ -8,7 +8,7 @@ import (
 )
 
 // The files routes*.go list all operations of the API, each with its description, permission and handler.
-// permissions.go defines the permissions.
+// auth_permissions.go defines the permissions.
 
 // register registers all operations.
 func (r routes) register() error {

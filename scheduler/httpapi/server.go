@@ -6,7 +6,21 @@
 // do without I/O.
 //
 // It makes no decisions: core defines the effect of a write, package api the valid specs, and the engine when a write
-// is durable.
+// is durable. Package attention finds the problems that responses report.
+//
+// Files are named AREA_topic.go, and AREA.go has an area's main part. These areas apply to every request:
+//
+//   - server: startup, options, middleware, probes, and what handlers share
+//   - routes: the table of operations
+//   - openapi: the OpenAPI description
+//   - auth: who the caller is, and what it may do and see
+//   - limits: rate and concurrency limits
+//   - peers: the other schedulers, forwarding to the leader, and stale reads
+//   - request: parsing input, and executing writes
+//   - response: conversion of records, errors, and streams
+//
+// The other areas have the handlers: jobs, deploys, runs, workflows, tasks, exec, agents, cluster, secrets, events,
+// history, usage, and executor, which serves executors and Mesos's fetcher.
 package httpapi
 
 import (

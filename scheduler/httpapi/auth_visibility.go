@@ -17,7 +17,7 @@ import (
 )
 
 // This file decides which records a caller may see. Lists, events, history, metrics and messages all use it.
-// admission.go decides which operations a caller may call.
+// auth_authorize.go decides which operations a caller may call.
 
 // seesAll reports whether c may read all jobs.
 func (c *caller) seesAll() bool {

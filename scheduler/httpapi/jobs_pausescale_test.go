@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -81,4 +82,26 @@ func testTimed_BadInput(t *testing.T) {
 	w.do("POST", "/v1/jobs/etl/prod/load/skip-health?for=1h", ``).problem(http.StatusConflict)
 	w.do("POST", "/v1/jobs/"+shop+"/skip-health?for=1h", ``, `If-Match: "9"`).problem(http.StatusPreconditionFailed)
 	require.Empty(t, w.events(index))
+}
+
+func TestTimedScale_PlanAndDeployWarnAlike(t *testing.T) {
+	bubble.Run(t, testTimedScale_PlanAndDeployWarnAlike)
+}
+func testTimedScale_PlanAndDeployWarnAlike(t *testing.T) {
+	const job, warning = "web/test/a", "ends the temporary scale of web/test/a to 3"
+	w := begin(t)
+	run := func(command string, version, instances int) string {
+		_, out, errs := w.runCLI(fmt.Sprintf("job: %s\nkind: service\ninstances: %d\ncommand: ./serve %d\n"+
+			"resources: {cpus: 0.05, memory: 32MiB}\n", job, instances, version), command, "-")
+		return out + errs
+	}
+	run("deploy", 1, 1)
+	w.mustCLI("", "scale", job, "3", "--for", "2h", "--wait")
+	require.Contains(t, run("plan", 1, 1), "nothing to change")
+	require.Contains(t, run("plan", 2, 1), "overrides the spec until ")
+	require.Contains(t, run("deploy", 2, 1), "3 of 3 instances ready")
+	require.Contains(t, run("plan", 2, 3), warning)
+	require.Contains(t, run("plan", 3, 2), warning)
+	require.Contains(t, run("deploy", 3, 2), warning)
+	require.Empty(t, read[api.Job](w, "/v1/jobs/"+job).Timed)
 }
