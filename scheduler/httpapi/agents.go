@@ -11,7 +11,7 @@ import (
 )
 
 // agentHandlers handles operations on agents.
-type agentHandlers struct{ *common }
+type agentHandlers struct{ *handlerDeps }
 
 type listAgentsInput struct {
 	ReadParams

@@ -24,7 +24,7 @@ func (p VolumePath) notFound() *problem {
 }
 
 // volumeHandlers handles operations on persistent volumes.
-type volumeHandlers struct{ *common }
+type volumeHandlers struct{ *handlerDeps }
 
 type listVolumesInput struct {
 	ReadParams

@@ -14,7 +14,7 @@ import (
 
 // auditHandlers handles reads of the audit log.
 type auditHandlers struct {
-	*common
+	*handlerDeps
 	rejections *recentRejections
 }
 

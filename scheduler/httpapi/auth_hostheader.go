@@ -15,7 +15,7 @@ import (
 // unnecessary: a browser sends the session's cookie only to the name that set it.
 
 // checkHost is middleware that rejects browsers that reach this scheduler by a name that may belong to a website.
-func (s *common) checkHost(next http.Handler) http.Handler {
+func (s *handlerDeps) checkHost(next http.Handler) http.Handler {
 	if s.Access != nil {
 		return next
 	}
@@ -43,7 +43,7 @@ func isFromBrowser(h http.Header) bool {
 
 // isTrustedHost reports whether no website can have a name: it is an address, has no dot, or belongs to this
 // cluster.
-func (s *common) isTrustedHost(host string) bool {
+func (s *handlerDeps) isTrustedHost(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil || !strings.Contains(host, ".") ||
 		strings.HasSuffix(host, ".localhost") {
 		return true

@@ -102,7 +102,7 @@ func leftoverGrantWarnings(v *engine.View, job string) (warnings []string) {
 }
 
 // identityWarnings returns a plan's warnings about tokens that would not work.
-func (s *common) identityWarnings(v *engine.View, spec *api.Spec) (warnings []string) {
+func (s *handlerDeps) identityWarnings(v *engine.View, spec *api.Spec) (warnings []string) {
 	hasIdentity := false
 	for at, program := range spec.Programs() {
 		hasIdentity = hasIdentity || program.Identity != nil

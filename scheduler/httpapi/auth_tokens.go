@@ -22,7 +22,7 @@ import (
 const initTokenOp = "init-token"
 
 // tokenHandlers handles operations on tokens.
-type tokenHandlers struct{ *common }
+type tokenHandlers struct{ *handlerDeps }
 
 // tokenOf returns the API's form of a token.
 func tokenOf(t *record.Token, now int64) api.Token {

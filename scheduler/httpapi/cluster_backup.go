@@ -19,7 +19,7 @@ const maxBackups = 2
 
 // backupHandlers makes backups of the state.
 type backupHandlers struct {
-	*common
+	*handlerDeps
 	running chan struct{} // semaphore: one element per backup in progress
 }
 

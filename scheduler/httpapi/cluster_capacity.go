@@ -32,7 +32,7 @@ type idleInput struct {
 const maxQueued = 100
 
 // capacityState returns the input of capacity estimates.
-func (s *common) capacityState(v *engine.View) *capacity.State {
+func (s *handlerDeps) capacityState(v *engine.View) *capacity.State {
 	return &capacity.State{Now: time.Now().UnixMilli(), Observed: v.Observed,
 		Tasks:  func(yield func(*record.Task) bool) { v.Tasks("", yield) },
 		Deploy: v.Deploy, Volumes: func(yield func(*record.Volume) bool) { v.Volumes("", yield) },
@@ -46,7 +46,7 @@ func (s *common) capacityState(v *engine.View) *capacity.State {
 
 // queueState is like capacityState, but has only the sum of the services whose instances are all placed. These are most
 // of a large cluster, and each scrape of the metrics needs the queue.
-func (s *common) queueState(v *engine.View) *capacity.State {
+func (s *handlerDeps) queueState(v *engine.View) *capacity.State {
 	state := s.capacityState(v)
 	var others []string
 	v.Jobs("", func(r *record.Job) bool {
@@ -170,7 +170,7 @@ func (s clusterHandlers) getIdleAgents(
 
 // Queue returns the waiting work, and how many more agents like the newest one would start it within ten minutes. It
 // returns nil if there are no agents.
-func (s *common) Queue() *api.Queue {
+func (s *handlerDeps) Queue() *api.Queue {
 	v := s.Scheduler.View()
 	machine := newMachine(v, "")
 	if machine == nil {

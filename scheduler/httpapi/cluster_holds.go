@@ -25,7 +25,7 @@ func heldWork(v *engine.View) []api.HeldWork {
 }
 
 // holdHandlers handles operations on work that is held in the whole cluster.
-type holdHandlers struct{ *common }
+type holdHandlers struct{ *handlerDeps }
 
 func (s holdHandlers) listHolds(
 	ctx context.Context, v *engine.View, in *ReadParams,

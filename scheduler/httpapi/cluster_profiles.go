@@ -19,7 +19,7 @@ import (
 )
 
 // profileHandlers profiles this process. It never waits for the engine, which may be the problem.
-type profileHandlers struct{ *common }
+type profileHandlers struct{ *handlerDeps }
 
 type profileInput struct {
 	Kind    string `path:"kind" enum:"cpu,heap,allocs,goroutine,trace" doc:"The kind of profile"`

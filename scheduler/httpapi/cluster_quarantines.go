@@ -12,7 +12,7 @@ import (
 )
 
 // quarantineHandlers handles operations on quarantines.
-type quarantineHandlers struct{ *common }
+type quarantineHandlers struct{ *handlerDeps }
 
 func quarantineOf(q *record.Quarantine) api.Quarantine {
 	return api.Quarantine{Kind: api.QuarantineKind(q.Kind), Name: q.Name, Reason: q.Reason, Since: millis(q.At)}

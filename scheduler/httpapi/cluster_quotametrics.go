@@ -18,7 +18,7 @@ func (s *Server) Quotas() map[string]*api.Quota {
 	if len(teams) == 0 {
 		return nil
 	}
-	return quotaHandlers{s.common}.quotasOf(v, &caller{unrestricted: true},
+	return quotaHandlers{s.handlerDeps}.quotasOf(v, &caller{unrestricted: true},
 		func(team string) bool { return teams[team] })
 }
 
@@ -44,7 +44,7 @@ func (s *Server) PoolStats() (all []PoolStats) {
 }
 
 // countAwaitingPools counts the tasks of workflow runs that would start something if they had a slot, by pool.
-func (s *common) countAwaitingPools(v *engine.View) map[string]int {
+func (s *handlerDeps) countAwaitingPools(v *engine.View) map[string]int {
 	counts, now := map[string]int{}, time.Now().UnixMilli()
 	v.Jobs("", func(j *record.Job) bool {
 		if p := s.specs.Get(v.Deploy(j.Key, j.Deploy)); p == nil || p.Spec.Kind != api.KindWorkflow {

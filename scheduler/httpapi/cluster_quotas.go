@@ -27,7 +27,7 @@ type getQuotaInput struct {
 }
 
 // quotaHandlers handles operations on quotas.
-type quotaHandlers struct{ *common }
+type quotaHandlers struct{ *handlerDeps }
 
 func (s quotaHandlers) listQuotas(
 	ctx context.Context, v *engine.View, in *ReadParams,

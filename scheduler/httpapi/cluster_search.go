@@ -22,7 +22,7 @@ type searchInput struct {
 
 // clusterHandlers handles reads about the whole cluster.
 type clusterHandlers struct {
-	*common
+	*handlerDeps
 	searchIndex *search.Index
 	files       fileHandlers
 }

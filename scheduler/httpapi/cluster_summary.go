@@ -33,7 +33,7 @@ func (s clusterHandlers) getSummary(
 		note = problemOf(err).Detail
 	}
 	out.Body.Note, out.Body.Holds = note, heldWork(v)
-	out.Body.Quarantines = quarantineHandlers{s.common}.visible(callerOf(ctx), v)
+	out.Body.Quarantines = quarantineHandlers{s.handlerDeps}.visible(callerOf(ctx), v)
 	sumAgents(&out.Body, agents, in.By)
 	for i := range out.Body.Places {
 		if h := v.AreaHold(in.By + "=" + out.Body.Places[i].Value); h != nil {

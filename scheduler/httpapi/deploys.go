@@ -20,7 +20,7 @@ import (
 )
 
 // deployHandlers handles operations on deploys.
-type deployHandlers struct{ *common }
+type deployHandlers struct{ *handlerDeps }
 
 type listDeploysInput struct {
 	JobPath
@@ -57,7 +57,7 @@ func (s deployHandlers) listDeploys(
 		}
 	}, func(d *record.Deploy) (api.Deploy, bool) { return s.apiDeploy(v, d, r, tasks), true })
 	if err == nil {
-		linkHistory(s.common, out, "deploys", r.Key)
+		linkHistory(s.handlerDeps, out, "deploys", r.Key)
 	}
 	return out, err
 }
@@ -220,7 +220,8 @@ func (s deployHandlers) followDeploy(
 		return nil, err
 	}
 	job, created, number, last := r.Key, r.CreatedAt, d.Number, []byte(nil)
-	t := &watchStream{s: s.common, kind: "deploys", minInterval: minProgressInterval, maxInterval: progressPollInterval}
+	t := &watchStream{s: s.handlerDeps, kind: "deploys", minInterval: minProgressInterval,
+		maxInterval: progressPollInterval}
 	t.poll = func(v *engine.View) watchEvent {
 		r, d := v.Job(job), v.Deploy(job, number)
 		if r == nil || d == nil || r.CreatedAt != created {

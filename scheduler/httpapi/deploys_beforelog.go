@@ -26,7 +26,7 @@ const (
 
 // addBeforeLog adds the log of update.before to a deploy that it has failed. It is not stored with the deploy,
 // which more people may read.
-func (s *common) addBeforeLog(ctx context.Context, d *api.Deploy) {
+func (s *handlerDeps) addBeforeLog(ctx context.Context, d *api.Deploy) {
 	b := d.Before
 	if b == nil || b.Task == "" || b.State == "succeeded" || d.State != api.DeployFailed ||
 		callerOf(ctx).requireRole(sandboxRole, b.Job) != nil {
@@ -40,7 +40,7 @@ func (s *common) addBeforeLog(ctx context.Context, d *api.Deploy) {
 }
 
 // tailOf returns the last lines of both streams of a task, or "" if they cannot be read.
-func (s *common) tailOf(task string) string {
+func (s *handlerDeps) tailOf(task string) string {
 	ctx, cancel := context.WithTimeout(s.ctx, beforeLogTimeout)
 	defer cancel()
 	t := s.Scheduler.View().Task(task)
@@ -75,7 +75,7 @@ const (
 )
 
 // secretMasker masks each line of a task's stored secrets, since build systems keep the output of a deploy.
-func (s *common) secretMasker(t *record.Task) *strings.Replacer {
+func (s *handlerDeps) secretMasker(t *record.Task) *strings.Replacer {
 	v := s.Scheduler.View()
 	d := v.Deploy(t.Job, t.Deploy)
 	var lines, pairs []string

@@ -12,7 +12,7 @@ import (
 )
 
 // groupHandlers handles operations on deploy groups.
-type groupHandlers struct{ *common }
+type groupHandlers struct{ *handlerDeps }
 
 type listGroupsInput struct {
 	ReadParams
@@ -70,7 +70,7 @@ func (s groupHandlers) getGroup(ctx context.Context, in *getGroupInput) (*opResp
 }
 
 // groupOf returns the API's form of a deploy group.
-func (s *common) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
+func (s *handlerDeps) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 	out := api.DeployGroup{
 		ID: g.Id, State: api.DeployState(enumName(deployStates, int32(g.State))), Reason: g.Reason,
 		Author: g.Author, Message: g.Message, Links: g.Links, CreatedAt: millis(g.CreatedAt),

@@ -51,7 +51,7 @@ func groupEffect(g *record.Group, m *record.GroupMember) string {
 
 // FailedGroupJobs returns the jobs that have failed a deploy group which still needs attention, for metrics. They may
 // no longer exist.
-func (s *common) FailedGroupJobs() (jobs []string) {
+func (s *handlerDeps) FailedGroupJobs() (jobs []string) {
 	now := time.Now().UnixMilli()
 	for g := range s.Scheduler.View().Groups {
 		if job := group.UnresolvedFailure(g, now); job != "" && !slices.Contains(jobs, job) {

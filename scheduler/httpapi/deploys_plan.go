@@ -51,7 +51,7 @@ func (s jobHandlers) planJob(ctx context.Context, in *planInput, spec *api.Spec)
 	return reply(s.planOf(ctx, v, job, planned.Jobs[0], warnings)), ctx.Err()
 }
 
-func (s *common) planOf(
+func (s *handlerDeps) planOf(
 	ctx context.Context, v *engine.View, job *admit.Job, planned core.PlannedJob, warnings []string,
 ) api.Plan {
 	out := plan.Of(ctx.Err, v, v.Observed, job.Spec(), job.Images(), s.resolver.MirrorChanges(v, job)...)
@@ -78,7 +78,7 @@ func (s *common) planOf(
 }
 
 // queryWarnings tries the query of a planned service. Viewers may request plans, but must not run queries.
-func (s *common) queryWarnings(ctx context.Context, spec *api.Spec) []string {
+func (s *handlerDeps) queryWarnings(ctx context.Context, spec *api.Spec) []string {
 	a := spec.Autoscale
 	if a == nil || a.Query == nil || s.Autoscaler == nil || callerOf(ctx).requireRole(access.Deployer, spec.Job) != nil {
 		return nil
@@ -90,7 +90,7 @@ func (s *common) queryWarnings(ctx context.Context, spec *api.Spec) []string {
 }
 
 // artifactWarnings looks for the artifacts of a job. Viewers may request plans, but must not use the team's logins.
-func (s *common) artifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) []string {
+func (s *handlerDeps) artifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) []string {
 	if callerOf(ctx).requireRole(access.Deployer, spec.Job) != nil {
 		return nil
 	}

@@ -17,7 +17,9 @@ import (
 )
 
 // apiDeploy returns the API's form of a deploy of job r, without its spec and the progress of each instance.
-func (s *common) apiDeploy(v *engine.View, d *record.Deploy, r *record.Job, tasks attention.TaskCounts) api.Deploy {
+func (s *handlerDeps) apiDeploy(
+	v *engine.View, d *record.Deploy, r *record.Job, tasks attention.TaskCounts,
+) api.Deploy {
 	out := deployOf(d)
 	p := s.specs.Get(d)
 	if p == nil || p.Spec.Kind != api.KindService {
@@ -47,7 +49,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 }
 
 // deployWithProgress is like apiDeploy, but includes the progress of each instance.
-func (s *common) deployWithProgress(v *engine.View, d *record.Deploy, r *record.Job) api.Deploy {
+func (s *handlerDeps) deployWithProgress(v *engine.View, d *record.Deploy, r *record.Job) api.Deploy {
 	out := s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks)
 	out.Mirrors = mirrorsWithTasks(v, d)
 	if out.Rollout != nil {

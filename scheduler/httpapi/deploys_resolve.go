@@ -16,7 +16,7 @@ import (
 )
 
 // newResolver returns the resolver of the server's specs.
-func (s *common) newResolver() *resolve.Resolver {
+func (s *handlerDeps) newResolver() *resolve.Resolver {
 	return &resolve.Resolver{Policy: &s.Policy, Images: s.Images, Mirror: s.Mirror, Signatures: s.Signatures,
 		Stores: buckets.Transport{Base: s.Stores, Presign: s.Presign}, Specs: s.specs,
 		Logins: func(v *engine.View, spec *api.Spec) map[string]string {
@@ -26,7 +26,7 @@ func (s *common) newResolver() *resolve.Resolver {
 }
 
 // resolveJob returns the job that core gets for a spec, and the warnings of its lookups.
-func (s *common) resolveJob(
+func (s *handlerDeps) resolveJob(
 	ctx context.Context, spec *api.Spec, action admit.Action, pools core.DeployPools,
 ) (*admit.Job, []string, error) {
 	v := s.Scheduler.View()
@@ -46,7 +46,7 @@ func (s *common) resolveJob(
 }
 
 // resolveGroup is resolveJob for the specs of a deploy group.
-func (s *common) resolveGroup(
+func (s *handlerDeps) resolveGroup(
 	ctx context.Context, specs []api.Spec, pools core.DeployPools,
 ) (jobs []*admit.Job, warnings [][]string, err error) {
 	v := s.Scheduler.View()
@@ -88,7 +88,7 @@ func inSpec(err error) error {
 
 // copyImages copies the missing images of resolved jobs into the mirror, unless admission rejects the jobs. A temporary
 // conflict does not count: the request may replace the deploy in progress, or that may end before the copy does.
-func (s *common) copyImages(ctx context.Context, op core.PlanJobs) ([]*admit.Job, error) {
+func (s *handlerDeps) copyImages(ctx context.Context, op core.PlanJobs) ([]*admit.Job, error) {
 	if len(resolve.MissingCopies(op.Jobs...)) == 0 {
 		return op.Jobs, nil
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // rollbackSecrets returns the versions of secrets that a rollback to a deploy would use.
-func (s *common) rollbackSecrets(v *engine.View, r *record.Job, to *record.Deploy) []api.RollbackSecret {
+func (s *handlerDeps) rollbackSecrets(v *engine.View, r *record.Job, to *record.Deploy) []api.RollbackSecret {
 	parsed := s.specs.Get(to)
 	if parsed == nil || len(to.Secrets) == 0 {
 		return nil

@@ -12,7 +12,7 @@ const (
 )
 
 // sourceWarnings checks the sources of jobs after a write, which has succeeded whatever the check finds.
-func (s *common) sourceWarnings(ctx context.Context, jobs ...string) []string {
+func (s *handlerDeps) sourceWarnings(ctx context.Context, jobs ...string) []string {
 	ctx, cancel := context.WithTimeout(ctx, 2*someSourcesWait) // also for recording the results
 	defer cancel()
 	report, err := s.sources.Check(ctx, jobs, someSourcesWait)

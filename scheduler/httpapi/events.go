@@ -18,7 +18,7 @@ import (
 )
 
 // eventHandlers handles the stream of events.
-type eventHandlers struct{ *common }
+type eventHandlers struct{ *handlerDeps }
 
 type eventsInput struct {
 	After       string `query:"after" maxLength:"255" doc:"ID of the last event that you processed: the stream continues after it. By default, the stream begins with new events"`
@@ -57,7 +57,8 @@ func (s eventHandlers) followEvents(ctx context.Context, in *eventsInput) (*huma
 		defer s.metrics.trackStream(w, "events")()
 		ctx, cancel := s.streamContext(r.Context())
 		defer cancel()
-		e := eventStream{s: s.common, w: w, c: callerOf(ctx), control: http.NewResponseController(w), filter: filter}
+		e := eventStream{s: s.handlerDeps, w: w, c: callerOf(ctx), control: http.NewResponseController(w),
+			filter: filter}
 		e.run(ctx, follower)
 	}}, nil
 }
@@ -103,7 +104,7 @@ func (in *eventsInput) filter(c *caller) (func(*record.Event) bool, error) {
 // eventStream writes events to one client. It buffers only one batch, so a client that cannot keep up loses its
 // position in the log, and gets an error when it reconnects.
 type eventStream struct {
-	s       *common
+	s       *handlerDeps
 	w       *responseWriter
 	c       *caller
 	control *http.ResponseController

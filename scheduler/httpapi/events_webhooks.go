@@ -15,7 +15,7 @@ import (
 )
 
 // webhookHandlers handles operations on webhooks.
-type webhookHandlers struct{ *common }
+type webhookHandlers struct{ *handlerDeps }
 
 type listWebhooksInput struct {
 	ReadParams

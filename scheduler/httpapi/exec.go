@@ -126,7 +126,7 @@ func (s execHandlers) attach(ctx context.Context, x *execution) (*huma.StreamRes
 		defer s.streams.work.Done()
 		ctx, cancel := s.streamContext(ctx)
 		defer cancel()
-		x.common, x.permits, x.agents, x.executors = s.common, s.permits, s.agents, s.executors
+		x.handlerDeps, x.permits, x.agents, x.executors = s.handlerDeps, s.permits, s.agents, s.executors
 		x.serve(ctx, w)
 	}), nil
 }

@@ -46,7 +46,7 @@ func checkUpgrade(r *http.Request) *problem {
 
 // execution is a command that runs for a client.
 type execution struct {
-	*common
+	*handlerDeps
 	permits   *permits
 	agents    *http.Client
 	executors *taskexec.Executors

@@ -3,7 +3,7 @@ package httpapi
 import "net/http"
 
 // serveRegistryLogin serves the registry login of a Docker container to Mesos's fetcher.
-func (s *common) serveRegistryLogin(w http.ResponseWriter, r *http.Request) {
+func (s *handlerDeps) serveRegistryLogin(w http.ResponseWriter, r *http.Request) {
 	var login []byte
 	if s.RedeemLogin != nil {
 		login = s.RedeemLogin(r.URL.Query().Get("ticket"))

@@ -137,7 +137,7 @@ func (s probeHandlers) checkBuckets(spec *api.Spec, req *api.SecretsRequest) err
 }
 
 // loginsOf returns the team's logins for the hosts of a spec's artifacts, by host, and the version of their secret.
-func (s *common) loginsOf(
+func (s *handlerDeps) loginsOf(
 	v *engine.View, spec *api.Spec,
 ) (logins map[string]string, versions map[string]uint32, err error) {
 	logins, versions = map[string]string{}, map[string]uint32{}
@@ -152,7 +152,7 @@ func (s *common) loginsOf(
 }
 
 // decryptSecret returns the value of a stored secret.
-func (s *common) decryptSecret(v *engine.View, use core.SecretUse) ([]byte, error) {
+func (s *handlerDeps) decryptSecret(v *engine.View, use core.SecretUse) ([]byte, error) {
 	value, err := s.Keys().Open(use.Key(), v.Sealed(use.Key()))
 	if err != nil {
 		return nil, newProblem(http.StatusServiceUnavailable, "the secret %s cannot be read: %v",

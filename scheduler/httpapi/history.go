@@ -15,7 +15,7 @@ import (
 )
 
 // historyHandlers handles reads of finished records and past events.
-type historyHandlers struct{ *common }
+type historyHandlers struct{ *handlerDeps }
 
 // HistoryParams holds the parameters that all lists of history share.
 type HistoryParams struct {
@@ -91,7 +91,7 @@ func parseFinalStates(text string, names []string, isFinal func(int32) bool) ([]
 
 // historyPage returns a page of the records that a filter selects, converted to API items.
 func historyPage[R, T any](
-	ctx context.Context, s *common, f api.HistoryFilter,
+	ctx context.Context, s *handlerDeps, f api.HistoryFilter,
 	list func(context.Context, api.HistoryFilter) ([]R, string, error), convert func(R) T,
 ) (*opResponse[api.HistoryPage[T]], error) {
 	records, next, err := list(ctx, f)
@@ -159,7 +159,7 @@ func (s historyHandlers) listPastTasks(
 		return nil, err
 	}
 	v := s.Scheduler.View()
-	return historyPage(ctx, s.common, f, h.Tasks, func(r *record.Task) api.Task {
+	return historyPage(ctx, s.handlerDeps, f, h.Tasks, func(r *record.Task) api.Task {
 		t := s.apiTask(ctx, v, r)
 		t.Archived = v.Task(r.Id) == nil
 		return t
@@ -202,7 +202,7 @@ func (s historyHandlers) listPastRuns(
 		return nil, err
 	}
 	v := s.Scheduler.View()
-	return historyPage(ctx, s.common, f, h.Runs, func(r *record.Run) api.Run {
+	return historyPage(ctx, s.handlerDeps, f, h.Runs, func(r *record.Run) api.Run {
 		out := runOf(r)
 		out.Archived = v.Run(r.Job, r.Id) == nil
 		return out
@@ -240,7 +240,7 @@ func (s historyHandlers) listPastDeploys(
 	if c := callerOf(ctx); in.Workflow != "" {
 		f.Sees = func(job string) bool { return c.sees(job) && in.Workflow == cmp.Or(pastWorkflow(v, job), "none") }
 	}
-	return historyPage(ctx, s.common, f, h.Deploys, func(d *record.Deploy) api.Deploy {
+	return historyPage(ctx, s.handlerDeps, f, h.Deploys, func(d *record.Deploy) api.Deploy {
 		out := deployOf(d)
 		out.Archived = v.Deploy(d.Job, d.Number) == nil
 		return out
@@ -290,5 +290,6 @@ func (s historyHandlers) listPastEvents(
 		events, next, err := h.ListEvents(ctx, f) // selects by job only
 		return slices.DeleteFunc(events, func(p engine.Published) bool { return !c.seesEvent(p.Event) }), next, err
 	}
-	return historyPage(ctx, s.common, f, listVisible, func(p engine.Published) api.Event { return s.apiEvent(c, p) })
+	return historyPage(ctx, s.handlerDeps, f, listVisible,
+		func(p engine.Published) api.Event { return s.apiEvent(c, p) })
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // requireHistory returns the history, or an error if there is none.
-func (s *common) requireHistory() (History, error) {
+func (s *handlerDeps) requireHistory() (History, error) {
 	if s.History == nil {
 		return nil, newProblem(http.StatusServiceUnavailable,
 			"this scheduler keeps no history: its history.url is none").withKind("no-history")
@@ -18,7 +18,7 @@ func (s *common) requireHistory() (History, error) {
 }
 
 // pastTask returns a task from history, or an error if it does not exist or the caller may not see it.
-func (s *common) pastTask(ctx context.Context, p TaskPath) (*opResponse[api.Task], error) {
+func (s *handlerDeps) pastTask(ctx context.Context, p TaskPath) (*opResponse[api.Task], error) {
 	h, err := s.requireHistory()
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (s *common) pastTask(ctx context.Context, p TaskPath) (*opResponse[api.Task
 }
 
 // pastRun returns a run from history.
-func (s *common) pastRun(ctx context.Context, p JobPath, id string) (*opResponse[api.Run], error) {
+func (s *handlerDeps) pastRun(ctx context.Context, p JobPath, id string) (*opResponse[api.Run], error) {
 	h, err := s.requireHistory()
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (s *common) pastRun(ctx context.Context, p JobPath, id string) (*opResponse
 }
 
 // pastDeploy returns a deploy from history, with its spec.
-func (s *common) pastDeploy(
+func (s *handlerDeps) pastDeploy(
 	ctx context.Context, p JobPath, number uint32, original bool,
 ) (*opResponse[api.Deploy], error) {
 	h, err := s.requireHistory()

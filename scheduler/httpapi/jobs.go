@@ -15,7 +15,7 @@ import (
 )
 
 // jobHandlers handles operations on jobs.
-type jobHandlers struct{ *common }
+type jobHandlers struct{ *handlerDeps }
 
 type jobInput struct {
 	JobPath

@@ -15,7 +15,7 @@ import (
 )
 
 // buildsOf returns the builds of a job. They are cached with its facts, but only on demand: metrics need none.
-func (s *common) buildsOf(v *engine.View, r *record.Job, f *attention.Facts) *attention.Builds {
+func (s *handlerDeps) buildsOf(v *engine.View, r *record.Job, f *attention.Facts) *attention.Builds {
 	if cached := f.Builds.Load(); cached != nil {
 		return cached
 	}
@@ -60,7 +60,7 @@ func placedByDeploy(v *engine.View, r *record.Job) map[uint32]int {
 }
 
 // buildOf returns the build of a deploy, which may be nil.
-func (s *common) buildOf(v *engine.View, d *record.Deploy) buildname.Build {
+func (s *handlerDeps) buildOf(v *engine.View, d *record.Deploy) buildname.Build {
 	p := s.specs.Get(d)
 	if p == nil {
 		return buildname.Build{}

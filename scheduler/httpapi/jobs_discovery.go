@@ -24,7 +24,7 @@ import (
 
 // discoverer serves the endpoints of services to routers and monitoring.
 type discoverer struct {
-	s         *common
+	s         *handlerDeps
 	directory *directory.Directory
 
 	mu        sync.Mutex
@@ -46,7 +46,7 @@ const maxResponseCacheBytes = 64 << 20
 // cacheEntryOverhead estimates the memory of an entry apart from its key and body.
 const cacheEntryOverhead = 256
 
-func newDiscoverer(s *common) *discoverer {
+func newDiscoverer(s *handlerDeps) *discoverer {
 	return &discoverer{
 		s: s, directory: directory.New(s.Scheduler.View, s.specs), responses: map[string]*cachedResponse{},
 	}

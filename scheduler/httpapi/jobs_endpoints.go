@@ -28,7 +28,7 @@ func (s jobHandlers) followEndpoints(ctx context.Context, v *engine.View, in *jo
 		return nil, err
 	}
 	job, last := r.Key, []api.Endpoint(nil)
-	t := &watchStream{s: s.common, kind: "endpoints", minInterval: minPollInterval}
+	t := &watchStream{s: s.handlerDeps, kind: "endpoints", minInterval: minPollInterval}
 	t.poll = func(v *engine.View) watchEvent {
 		r := v.Job(job)
 		if r == nil { // a client that reconnects gets 404
@@ -49,7 +49,7 @@ func (s jobHandlers) followEndpoints(ctx context.Context, v *engine.View, in *jo
 }
 
 // endpoints returns the serving tasks of a job, by instance and task.
-func (s *common) endpoints(v *engine.View, r *record.Job) api.Endpoints {
+func (s *handlerDeps) endpoints(v *engine.View, r *record.Job) api.Endpoints {
 	out := api.Endpoints{Job: r.Key, Index: v.Index, Endpoints: []api.Endpoint{}}
 	for _, t := range v.Serving(r) {
 		e := api.Endpoint{

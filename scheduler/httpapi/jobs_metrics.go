@@ -21,7 +21,7 @@ type JobStats struct {
 }
 
 // JobStats yields the statistics of all jobs, by name. It recomputes them only for jobs that have changed.
-func (s *common) JobStats(yield func(JobStats) bool) {
+func (s *handlerDeps) JobStats(yield func(JobStats) bool) {
 	v := s.Scheduler.View()
 	v.Jobs("", func(r *record.Job) bool {
 		if r.OneOff != "" {
@@ -39,7 +39,7 @@ func (s *common) JobStats(yield func(JobStats) bool) {
 }
 
 // RepositoryProblems yields the name of each Git repository with the number of its problems, for metrics.
-func (s *common) RepositoryProblems(yield func(string, int) bool) {
+func (s *handlerDeps) RepositoryProblems(yield func(string, int) bool) {
 	if s.Repositories == nil {
 		return
 	}

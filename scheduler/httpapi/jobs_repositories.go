@@ -12,7 +12,7 @@ import (
 )
 
 // repositoryHandlers handles operations on Git repositories.
-type repositoryHandlers struct{ *common }
+type repositoryHandlers struct{ *handlerDeps }
 
 // RepositoryPath names a Git repository.
 type RepositoryPath struct {
@@ -34,7 +34,7 @@ func (c *caller) asReader() *access.Principal {
 }
 
 // seesRepository reports whether c may know of a repository.
-func (s *common) seesRepository(c *caller, v *engine.View, name string) bool {
+func (s *handlerDeps) seesRepository(c *caller, v *engine.View, name string) bool {
 	_, ok := s.Repositories.Get(v, name, c.asReader())
 	return ok
 }

@@ -15,13 +15,13 @@ func matchesStatus(filter, status string) bool {
 	return filter == status || filter == "idle" && (status == "succeeded" || status == "cancelled")
 }
 
-func (s *common) isProduction(job string) bool {
+func (s *handlerDeps) isProduction(job string) bool {
 	return slices.Contains(s.Production, api.JobKey(job).Stage())
 }
 
 // deployFailures describes the jobs whose deploy or scaling has failed, and that have not recovered. The list is never
 // nil, so that clients can tell it from the response of an older scheduler.
-func (s *common) deployFailures(v *engine.View, jobs ...string) []string {
+func (s *handlerDeps) deployFailures(v *engine.View, jobs ...string) []string {
 	all := []string{}
 	for _, key := range jobs {
 		r := v.Job(key)
@@ -33,7 +33,7 @@ func (s *common) deployFailures(v *engine.View, jobs ...string) []string {
 }
 
 // deployFailure is api.Job.DeployFailure for a record, which may be nil.
-func (s *common) deployFailure(v *engine.View, r *record.Job) string {
+func (s *handlerDeps) deployFailure(v *engine.View, r *record.Job) string {
 	if v.Deploy(r.GetKey(), r.GetLastDeploy()).GetState() != record.DeployState_DEPLOY_STATE_FAILED {
 		return ""
 	}
@@ -63,7 +63,7 @@ func scalingOf(r *record.Job) *api.Scaling {
 
 // runState returns the state of a live run, and its reason. Core keeps the runs beyond max_running active, so that they
 // keep their place in the queue.
-func (s *common) runState(v *engine.View, r *record.Run) (state, reason string) {
+func (s *handlerDeps) runState(v *engine.View, r *record.Run) (state, reason string) {
 	if r.State == record.RunState_RUN_STATE_ACTIVE && v.Task(r.Task).GetState() == record.TaskState_TASK_STATE_PENDING {
 		j := v.Job(r.Job)
 		p := s.specs.Get(v.Deploy(r.Job, j.GetDeploy()))

@@ -39,7 +39,7 @@ func unknownPendingReason(ctx context.Context) string {
 }
 
 // taskPendingReason returns why a task waits, or nil if that is not known yet.
-func (s *common) taskPendingReason(ctx context.Context, v *engine.View, r *record.Task) *api.PendingReason {
+func (s *handlerDeps) taskPendingReason(ctx context.Context, v *engine.View, r *record.Task) *api.PendingReason {
 	if !s.hasObservations(v) && awaitsPlacement(v.Job(r.Job), r) {
 		return &api.PendingReason{Deploy: r.Deploy, Tasks: 1, Summary: unknownPendingReason(ctx)}
 	}
@@ -64,7 +64,7 @@ func pendingOf(v *engine.View, r *record.Task) *api.PendingReason {
 }
 
 // pendingJobs returns the jobs with waiting tasks, by name.
-func (s *common) pendingJobs(v *engine.View) []string {
+func (s *handlerDeps) pendingJobs(v *engine.View) []string {
 	if s.hasObservations(v) {
 		return slices.Sorted(maps.Keys(v.Observed.Pending))
 	}
@@ -79,7 +79,7 @@ func (s *common) pendingJobs(v *engine.View) []string {
 }
 
 // jobPendingReasons returns the reasons why tasks of a job wait.
-func (s *common) jobPendingReasons(ctx context.Context, v *engine.View, job string) []api.PendingReason {
+func (s *handlerDeps) jobPendingReasons(ctx context.Context, v *engine.View, job string) []api.PendingReason {
 	if s.hasObservations(v) {
 		return v.Observed.Pending[job]
 	}

@@ -17,7 +17,7 @@ type staleNotice struct {
 	changed context.Context // ends when that may be outdated
 }
 
-func (s *common) newStaleNotice(w *responseWriter) *staleNotice {
+func (s *handlerDeps) newStaleNotice(w *responseWriter) *staleNotice {
 	return &staleNotice{monitor: s.monitor, isStale: w.Header().Get(staleness.Header) != ""}
 }
 

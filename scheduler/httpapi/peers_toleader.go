@@ -52,7 +52,7 @@ func (s *relay) rerouted(next http.Handler) http.HandlerFunc {
 // needsLeader reports whether the response to a read needs observations that only the leader has.
 func (s *relay) needsLeader(r *http.Request) bool {
 	routing := s.operations.lookup(r).servedBy
-	return routing.needsLeader != nil && routing.needsLeader(s.common, s.Scheduler.View(), mux.Vars(r))
+	return routing.needsLeader != nil && routing.needsLeader(s.handlerDeps, s.Scheduler.View(), mux.Vars(r))
 }
 
 // forwardRead forwards a read to the leader. If that fails and the operation allows it, this scheduler responds from

@@ -21,7 +21,7 @@ const (
 
 // peers sends requests to the other schedulers of the cluster, and recognizes theirs.
 type peers struct {
-	*common
+	*handlerDeps
 	transport *http.Transport
 }
 

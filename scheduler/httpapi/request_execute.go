@@ -15,7 +15,7 @@ const commitTimeout = 30 * time.Second
 
 // execute performs a write and returns once it is durable, with a view that includes it. If a deploy in
 // progress prevents the write, the error contains that deploy.
-func (s *common) execute(ctx context.Context, op core.Op) (core.Result, *engine.View, error) {
+func (s *handlerDeps) execute(ctx context.Context, op core.Op) (core.Result, *engine.View, error) {
 	in := writeRequestOf(ctx)
 	waitCtx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
@@ -45,7 +45,7 @@ func (s *common) execute(ctx context.Context, op core.Op) (core.Result, *engine.
 
 // dryRun checks whether core would admit jobs, and returns the view that the check used. A rejection is an error only
 // if it is Fatal; a plan reports the others.
-func (s *common) dryRun(ctx context.Context, op core.PlanJobs) (*core.Planned, *engine.View, error) {
+func (s *handlerDeps) dryRun(ctx context.Context, op core.PlanJobs) (*core.Planned, *engine.View, error) {
 	waitCtx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	result, v, err := s.Scheduler.Do(waitCtx, core.Request{Caller: callerOf(ctx).forAdmission(), Op: op})
@@ -60,7 +60,7 @@ func (s *common) dryRun(ctx context.Context, op core.PlanJobs) (*core.Planned, *
 }
 
 // executeJobWrite performs a write whose whole result is an api.Written.
-func (s *common) executeJobWrite(ctx context.Context, op core.Op) (*opResponse[api.Written], error) {
+func (s *handlerDeps) executeJobWrite(ctx context.Context, op core.Op) (*opResponse[api.Written], error) {
 	result, _, err := s.execute(ctx, op)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (s *common) executeJobWrite(ctx context.Context, op core.Op) (*opResponse[a
 }
 
 // executeChange performs a write whose only result is whether it changed anything.
-func (s *common) executeChange(ctx context.Context, op core.Op) (*opResponse[api.Changed], error) {
+func (s *handlerDeps) executeChange(ctx context.Context, op core.Op) (*opResponse[api.Changed], error) {
 	result, _, err := s.execute(ctx, op)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (s *common) executeChange(ctx context.Context, op core.Op) (*opResponse[api
 }
 
 // blockingDeploy returns the deploy in progress that caused a write to be rejected.
-func (s *common) blockingDeploy(v *engine.View, op core.Op, number uint32) *api.Deploy {
+func (s *handlerDeps) blockingDeploy(v *engine.View, op core.Op, number uint32) *api.Deploy {
 	for _, job := range jobsOf(op) {
 		r, d := v.Job(job), v.Deploy(job, number)
 		if r != nil && d != nil && !d.State.Terminal() {

@@ -35,7 +35,7 @@ func parseDuration(location, text string, maxDuration time.Duration) (time.Durat
 // await checks the state, starting with v, after each change until done returns true, the wait is over,
 // or the server stops. It returns the last state that it checked, and an error if the caller's
 // credentials became invalid.
-func (s *common) await(
+func (s *handlerDeps) await(
 	ctx context.Context, v *engine.View, wait time.Duration, done func(*engine.View) bool,
 ) (*engine.View, error) {
 	if wait == 0 || done(v) {
@@ -58,7 +58,7 @@ func (s *common) await(
 
 // awaitDone waits until done is closed, the wait is over, or the server stops. It returns an error if the caller's
 // credentials became invalid.
-func (s *common) awaitDone(ctx context.Context, wait time.Duration, done <-chan struct{}) error {
+func (s *handlerDeps) awaitDone(ctx context.Context, wait time.Duration, done <-chan struct{}) error {
 	ctx, release := s.beginLongPoll(ctx, wait)
 	defer release()
 	select {
@@ -73,7 +73,7 @@ func (s *common) awaitDone(ctx context.Context, wait time.Duration, done <-chan 
 
 // beginLongPoll prepares a response for a long poll. The context ends when the wait is over, the server stops, or the
 // caller's credentials become invalid.
-func (s *common) beginLongPoll(ctx context.Context, wait time.Duration) (context.Context, func()) {
+func (s *handlerDeps) beginLongPoll(ctx context.Context, wait time.Duration) (context.Context, func()) {
 	w := writerOf(ctx)
 	untrack := s.metrics.trackStream(w, "waits")
 	setDeadlines(w, time.Time{}, time.Time{})

@@ -28,7 +28,7 @@ type ReadParams struct {
 func (in ReadParams) minIndex() uint64 { return in.MinIndex }
 
 // view returns the state for a response, and sets the header with its index.
-func (s *common) view(ctx context.Context, in ReadParams) (*engine.View, error) {
+func (s *handlerDeps) view(ctx context.Context, in ReadParams) (*engine.View, error) {
 	v := s.Scheduler.View()
 	if !v.Loaded {
 		return nil, newProblem(http.StatusServiceUnavailable, "this scheduler has not read its journal yet").
@@ -113,7 +113,7 @@ func pageUntil[R, T any](in Paging, walk func(from string, yield func(key string
 func singlePage[T any](items []T) *opResponse[api.Page[T]] { return reply(api.Page[T]{Items: items}) }
 
 // linkHistory adds to the last page of a list the path of the job's older items in history, if history is enabled.
-func linkHistory[T any](s *common, out *opResponse[api.Page[T]], kind, job string) {
+func linkHistory[T any](s *handlerDeps, out *opResponse[api.Page[T]], kind, job string) {
 	if s.History != nil && out.Body.Next == "" {
 		out.Body.Older = "/v1/history/" + kind + "?job=" + job
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 // apiJob returns the API's form of a job, with its spec if withSpec is set.
-func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, withSpec bool) api.Job {
+func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job, withSpec bool) api.Job {
 	facts := s.finder.FactsOf(v, r)
 	tasks := facts.Tasks
 	current, latest := v.Deploy(r.Key, r.Deploy), v.Deploy(r.Key, r.LastDeploy)
@@ -84,7 +84,7 @@ func originalSpec(c *caller, d *record.Deploy) *api.Spec {
 }
 
 // announces reports whether the instances of a spec are announced in ZooKeeper.
-func (s *common) announces(p *directory.ParsedSpec) bool {
+func (s *handlerDeps) announces(p *directory.ParsedSpec) bool {
 	return p != nil && s.Announcements != nil && s.Announcements.Announces(&p.Spec)
 }
 
@@ -118,7 +118,7 @@ func envOf(r *record.Run) map[string]string {
 }
 
 // apiTask returns the API's form of a task, without its timeline.
-func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) api.Task {
+func (s *handlerDeps) apiTask(ctx context.Context, v *engine.View, r *record.Task) api.Task {
 	t := api.Task{
 		ID: r.Id, Job: r.Job, Deploy: r.Deploy, Run: r.Run, Attempt: int(r.Attempt),
 		State: enumName(taskStates, int32(r.State)), Ready: engine.IsServing(v.Job(r.Job), r),
@@ -242,7 +242,7 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 }
 
 // apiEvent returns the API's form of an event for a caller who may see it.
-func (s *common) apiEvent(c *caller, p engine.Published) api.Event {
+func (s *handlerDeps) apiEvent(c *caller, p engine.Published) api.Event {
 	e := cloudevent.ForReader(c.seesTask, s.Cluster, p.ID.String(), p.Event)
 	if p.Event.Type == "task.preempts" {
 		e.Data.Message = c.hideTasks(preempts(), e.Data.Message)

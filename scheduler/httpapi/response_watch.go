@@ -22,7 +22,7 @@ type watchEvent struct {
 // watchStream sends a state to one client as server-sent events: first the current state, then each
 // change. Each event contains the whole state, so that a client can reconnect without a position.
 type watchStream struct {
-	s    *common
+	s    *handlerDeps
 	kind string // for metrics
 	// minInterval is the shortest interval between two checks of the state. maxInterval is the longest, for states that
 	// change with time alone; 0 means to wait for a change.

@@ -58,7 +58,7 @@ func TestWatchStream_LimitsEventRate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &common{
+				s := &handlerDeps{
 					Options: Options{
 						Scheduler: busyScheduler{began: time.Now(), every: c.every}, Heartbeat: time.Second,
 					},

@@ -38,7 +38,7 @@ func (r routes) register() error {
 // rawRoutes registers the routes that are not in the OpenAPI document.
 func (r routes) rawRoutes() {
 	s := probeHandlers{
-		r.common, sync.OnceValues(func() (openAPIDoc, error) {
+		r.handlerDeps, sync.OnceValues(func() (openAPIDoc, error) {
 			return buildOpenAPI(r.api.describe(), r.operations, r.BasePath)
 		}),
 	}
@@ -51,7 +51,7 @@ func (r routes) rawRoutes() {
 	r.handleRaw(operation{id: "metrics", route: "GET /metrics", perm: reader(ofAnyTeam),
 		servedBy: thisScheduler}, s.serveMetrics)
 	r.handleRaw(operation{id: "task-metrics", route: "GET /metrics/tasks", perm: reader(ofAnyTeam),
-		servedBy: thisScheduler}, clusterHandlers{common: r.common}.serveTaskMetrics)
+		servedBy: thisScheduler}, clusterHandlers{handlerDeps: r.handlerDeps}.serveTaskMetrics)
 	r.handleRaw(operation{id: "describe", route: "GET /openapi.json", perm: anyone,
 		servedBy: thisScheduler}, s.serveOpenAPI)
 	// Its URL contains a single-use ticket.
@@ -71,5 +71,5 @@ func (r routes) rawRoutes() {
 		s.serveSignedDownload)
 	r.handleRaw(operation{id: "note-token-uses", route: "POST " + tokenUsesPath, perm: otherSchedulers}, r.uses.receive)
 	r.handleRaw(operation{id: "get-usage-buckets", route: "GET " + usageBucketsPath, perm: otherSchedulers,
-		servedBy: thisScheduler}, usageHandlers{r.common}.serveBuckets)
+		servedBy: thisScheduler}, usageHandlers{r.handlerDeps}.serveBuckets)
 }

@@ -9,7 +9,7 @@ import (
 
 func (r routes) history() {
 	const path = "/v1/history"
-	history := historyHandlers{r.common}
+	history := historyHandlers{r.handlerDeps}
 	r.tag = "history"
 	handle(r, operation{id: "get-history", route: "GET " + path,
 		summary: "Get the completeness of this scheduler's history",
@@ -48,14 +48,14 @@ func (r routes) events() {
 			"`after`, the stream continues after that event. See docs/reference/events.md for the types, and " +
 			"for how to resume.",
 		perm: reader(ofAnyTeam), extraStatuses: []int{http.StatusGone}, content: serverSentEvents},
-		eventHandlers{r.common}.followEvents)
+		eventHandlers{r.handlerDeps}.followEvents)
 }
 
 // webhooks registers the operations on webhooks. They need the operator role, since receivers get all events without a
 // token.
 func (r routes) webhooks() {
 	const path, itemPath = "/v1/webhooks", "/v1/webhooks/{webhook}"
-	webhooks := webhookHandlers{r.common}
+	webhooks := webhookHandlers{r.handlerDeps}
 	r.tag = "webhooks"
 	write(r, operation{id: "create-webhook", route: "POST " + path, summary: "Create a webhook",
 		description: "Only this response has the secret that signs deliveries. A request that is repeated " +
@@ -103,10 +103,10 @@ func (r routes) webhooks() {
 
 func (r routes) cluster() {
 	const agentsPath, holdsPath, quotaPath = "/v1/agents", "/v1/holds", "/v1/quotas/{team}"
-	jobs, agents, holds, quotas, schedulers := jobHandlers{r.common}, agentHandlers{r.common}, holdHandlers{r.common},
-		quotaHandlers{r.common}, schedulerHandlers{r.peers}
-	cluster := clusterHandlers{r.common, search.NewIndex(r.specs), r.files()}
-	pastUsage := usageHandlers{r.common}
+	jobs, agents, holds := jobHandlers{r.handlerDeps}, agentHandlers{r.handlerDeps}, holdHandlers{r.handlerDeps}
+	quotas, schedulers := quotaHandlers{r.handlerDeps}, schedulerHandlers{r.peers}
+	cluster := clusterHandlers{r.handlerDeps, search.NewIndex(r.specs), r.files()}
+	pastUsage := usageHandlers{r.handlerDeps}
 	r.tag = "cluster"
 	read(r, operation{id: "search", route: "GET /v1/search", summary: "Find jobs, agents, tasks, runs and deploys",
 		description: "All words must match, in any case. Finds jobs by name, owner or label; agents by " +
@@ -201,7 +201,7 @@ func (r routes) cluster() {
 	handle(r, operation{id: "resume-work", route: "DELETE " + holdsPath + "/{work}", summary: "End a hold",
 		perm: operator(ofCluster)}, holds.resumeWork)
 
-	quarantines := quarantineHandlers{r.common}
+	quarantines := quarantineHandlers{r.handlerDeps}
 	read(r, operation{id: "list-quarantines", route: "GET /v1/quarantines",
 		summary: "List the objects that the scheduler has quarantined after a failure", perm: reader(ofAnyTeam)},
 		quarantines.list)
@@ -240,17 +240,17 @@ func (r routes) cluster() {
 			description: "Returns a file for `perigee state restore`. It contains all secrets. Any scheduler " +
 				"can make it. It ends with a checksum, so `perigee state inspect` detects a broken download.",
 			perm: admin(ofCluster), content: octets, servedBy: readRouting{pinnedWithoutLeader: true}},
-		backupHandlers{r.common, make(chan struct{}, maxBackups)}.backupState)
+		backupHandlers{r.handlerDeps, make(chan struct{}, maxBackups)}.backupState)
 	handle(r, operation{id: "get-profile", route: "GET /v1/profiles/{kind}",
 		summary:     "Take a CPU or memory profile of this scheduler",
 		description: "Returns a file for `go tool pprof` or `go tool trace`. A standby profiles itself.",
 		perm:        admin(ofCluster), content: octets, extraStatuses: []int{http.StatusConflict},
-		servedBy: thisScheduler}, profileHandlers{r.common}.getProfile)
+		servedBy: thisScheduler}, profileHandlers{r.handlerDeps}.getProfile)
 }
 
 func (r routes) secrets() {
 	const path = "/v1/secrets/{team}/{name}"
-	secrets := secretHandlers{r.common}
+	secrets := secretHandlers{r.handlerDeps}
 	r.tag = "secrets"
 	read(r, operation{id: "list-secrets", route: "GET /v1/secrets",
 		summary: "List stored secrets by name, without their values", perm: reader(ofAnyTeam)}, secrets.listSecrets)
@@ -275,7 +275,7 @@ func (r routes) secrets() {
 
 func (r routes) identity() {
 	const keys, grants = "/v1/identity/keys", "/v1/identity/grants"
-	s := identityHandlers{r.common}
+	s := identityHandlers{r.handlerDeps}
 	// Its body contains a key.
 	r.handleRaw(operation{id: "give-identity", route: "POST " + api.IdentityTokensPath, perm: anyone, unlimited: true},
 		s.serveTaskTokens)
@@ -308,7 +308,7 @@ func (r routes) identity() {
 
 func (r routes) access() {
 	const path = "/v1/tokens"
-	tokens, audit := tokenHandlers{r.common}, auditHandlers{r.common, r.rejections}
+	tokens, audit := tokenHandlers{r.handlerDeps}, auditHandlers{r.handlerDeps, r.rejections}
 	r.tag = "access"
 	handle(r, operation{id: "get-caller", route: "GET /v1/whoami", summary: "Get the caller's identity and permissions",
 		perm: anyAuthenticated}, tokens.getCaller)

@@ -12,7 +12,7 @@ import (
 )
 
 func (r routes) jobs() {
-	jobs, deploys := jobHandlers{r.common}, deployHandlers{r.common}
+	jobs, deploys := jobHandlers{r.handlerDeps}, deployHandlers{r.handlerDeps}
 	r.tag = "jobs"
 	read(r, operation{id: "list-jobs", route: "GET /v1/jobs", summary: "List jobs by name",
 		description: "The jobs are listed without their specs.",
@@ -82,7 +82,7 @@ func (r routes) jobs() {
 
 func (r routes) deploys() {
 	const groupsPath = "/v1/deploy-groups"
-	jobs, deploys, groups := jobHandlers{r.common}, deployHandlers{r.common}, groupHandlers{r.common}
+	jobs, deploys, groups := jobHandlers{r.handlerDeps}, deployHandlers{r.handlerDeps}, groupHandlers{r.handlerDeps}
 	r.tag = "deploys"
 	write(r,
 		operation{id: "plan-job", route: "POST " + jobPath + "/plan", summary: "Show what deploying a spec would do",
@@ -178,7 +178,7 @@ func (r routes) deploys() {
 
 func (r routes) endpoints() {
 	const path = "/v1/endpoints"
-	d := newDiscoverer(r.common)
+	d := newDiscoverer(r.handlerDeps)
 	formatHeaders := headerDocs{etag: "Changes with the response, for If-None-Match"}
 	r.tag = "endpoints"
 	read(r, operation{id: "list-endpoints", route: "GET " + path, summary: "List the instances that serve, by job",
@@ -205,7 +205,7 @@ func (r routes) endpoints() {
 
 func (r routes) runs() {
 	const path = jobPath + "/runs"
-	runs := runHandlers{r.common}
+	runs := runHandlers{r.handlerDeps}
 	r.tag = "runs"
 	write(r, operation{id: "start-runs", route: "POST " + path, summary: "Start runs of a batch or cron job",
 		description: fmt.Sprintf("Starts at most %d runs in one call, all or none.", api.MaxRunsPerCall),
@@ -219,7 +219,7 @@ func (r routes) runs() {
 		perm: deployer(ofJob)}, runs.cancelRun)
 
 	const groupsPath = jobPath + "/run-groups"
-	groups := runGroupHandlers{r.common}
+	groups := runGroupHandlers{r.handlerDeps}
 	read(r, operation{id: "list-run-groups", route: "GET " + groupsPath,
 		summary: "List the groups of a job's runs, newest first",
 		description: "Has the groups with runs in the live state. With `group`, it has only that one, and " +
@@ -239,7 +239,7 @@ func (r routes) runs() {
 }
 
 func (r routes) tasks() {
-	files, tasks := r.files(), taskHandlers{r.common}
+	files, tasks := r.files(), taskHandlers{r.handlerDeps}
 	r.tag = "tasks"
 	read(r, operation{id: "list-job-tasks", route: "GET " + jobPath + "/tasks", summary: "List a job's tasks",
 		description: "Without `ended` or `state`, it lists only live tasks.",
@@ -287,7 +287,7 @@ func (r routes) tasks() {
 
 func (r routes) workflows() {
 	const runsPath, poolsPath = jobPath + "/workflow-runs", "/v1/pools"
-	workflows, pools := workflowHandlers{r.common}, poolHandlers{r.common}
+	workflows, pools := workflowHandlers{r.handlerDeps}, poolHandlers{r.handlerDeps}
 	r.tag = "workflows"
 	read(r, operation{id: "list-workflow-runs", route: "GET " + runsPath,
 		summary:     "List the runs of a workflow with their tasks, newest first",
@@ -331,7 +331,7 @@ func (r routes) workflows() {
 const volumePath = "/v1/volumes/{volume}"
 
 func (r routes) volumes() {
-	s := volumeHandlers{r.common}
+	s := volumeHandlers{r.handlerDeps}
 	r.tag = "volumes"
 	read(r, operation{id: "list-volumes", route: "GET /v1/volumes",
 		summary: "List persistent volumes, including those of removed jobs", perm: reader(ofAnyTeam)}, s.listVolumes)
@@ -402,11 +402,11 @@ func (r routes) exec() {
 		exec.attachVolumeExec)
 }
 
-func (r routes) files() fileHandlers { return fileHandlers{r.common, tasklog.NewClient(r.Agents)} }
+func (r routes) files() fileHandlers { return fileHandlers{r.handlerDeps, tasklog.NewClient(r.Agents)} }
 
 func (r routes) repositories() {
 	const path = "/v1/repositories"
-	repositories := repositoryHandlers{r.common}
+	repositories := repositoryHandlers{r.handlerDeps}
 	r.tag = "repositories"
 	read(r,
 		operation{id: "list-repositories", route: "GET " + path,

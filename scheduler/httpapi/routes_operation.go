@@ -77,7 +77,7 @@ func (all operations) add(o operation) (*operation, error) {
 type readRouting struct {
 	// needsLeader reports whether the response needs observations of the cluster, which only the leader has, because
 	// they are not in the journal; nil means never. Without a leader, any scheduler responds from its own state.
-	needsLeader func(s *common, v *engine.View, path map[string]string) bool
+	needsLeader func(s *handlerDeps, v *engine.View, path map[string]string) bool
 	// noFallback means that only the leader can respond.
 	noFallback bool
 	// pinned means that the request is about the scheduler that receives it, however old its state is.
@@ -88,22 +88,22 @@ type readRouting struct {
 
 var (
 	thisScheduler = readRouting{pinned: true}
-	leaderFirst   = leaderIf(func(*common, *engine.View, map[string]string) bool { return true })
+	leaderFirst   = leaderIf(func(*handlerDeps, *engine.View, map[string]string) bool { return true })
 	leaderOnly    = readRouting{needsLeader: leaderFirst.needsLeader, noFallback: true}
 )
 
-func leaderIf(needsLeader func(*common, *engine.View, map[string]string) bool) readRouting {
+func leaderIf(needsLeader func(*handlerDeps, *engine.View, map[string]string) bool) readRouting {
 	return readRouting{needsLeader: needsLeader}
 }
 
 // awaitsAgents reports whether tasks may be unconfirmed. Only the leader knows which.
-func awaitsAgents(_ *common, v *engine.View, _ map[string]string) bool {
+func awaitsAgents(_ *handlerDeps, v *engine.View, _ map[string]string) bool {
 	return v.Cluster().GetAwaitsAgents()
 }
 
 // jobNeedsLeader reports whether the leader knows more about a job: why its tasks wait, or whether they are
 // announced or unconfirmed.
-func jobNeedsLeader(s *common, v *engine.View, path map[string]string) bool {
+func jobNeedsLeader(s *handlerDeps, v *engine.View, path map[string]string) bool {
 	job := JobPath{path["team"], path["stage"], path["name"]}.key()
 	r := v.Job(job)
 	return awaitsAgents(s, v, path) || len(countPending(v, job)) > 0 ||
@@ -111,7 +111,7 @@ func jobNeedsLeader(s *common, v *engine.View, path map[string]string) bool {
 }
 
 // isTaskPending reports whether a task is pending. Only the leader knows why.
-func isTaskPending(_ *common, v *engine.View, path map[string]string) bool {
+func isTaskPending(_ *handlerDeps, v *engine.View, path map[string]string) bool {
 	t := v.Task(path["task"])
 	return t != nil && t.State == record.TaskState_TASK_STATE_PENDING
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // runHandlers handles operations on runs.
-type runHandlers struct{ *common }
+type runHandlers struct{ *handlerDeps }
 
 func (s runHandlers) startRuns(
 	ctx context.Context, in *JobPath, start *api.StartRuns,
@@ -263,7 +263,7 @@ func (s runHandlers) listRuns(
 		return run, true
 	}, func() bool { return bytes >= maxPageBytes })
 	if err == nil {
-		linkHistory(s.common, out, "runs", in.key())
+		linkHistory(s.handlerDeps, out, "runs", in.key())
 	}
 	return out, err
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // runGroupHandlers handles operations on groups of runs.
-type runGroupHandlers struct{ *common }
+type runGroupHandlers struct{ *handlerDeps }
 
 // loadGroup returns a group with all its runs, both live and archived.
 func (s runGroupHandlers) loadGroup(ctx context.Context, v *engine.View, job, name string) (*runGroup, error) {
@@ -125,7 +125,8 @@ func (s runGroupHandlers) follow(
 		return nil, err
 	}
 	var last api.RunCounts
-	t := &watchStream{s: s.common, kind: "run-groups", minInterval: minGroupInterval, maxInterval: groupPollInterval}
+	t := &watchStream{s: s.handlerDeps, kind: "run-groups", minInterval: minGroupInterval,
+		maxInterval: groupPollInterval}
 	t.poll = func(v *engine.View) watchEvent {
 		g.refresh(v)
 		g.resolveExpired(ctx, v, s.History)

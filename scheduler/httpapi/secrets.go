@@ -27,7 +27,7 @@ const maxSecretBody = 512 << 10
 const maxSetAttempts = 5
 
 // secretHandlers handles operations on stored secrets.
-type secretHandlers struct{ *common }
+type secretHandlers struct{ *handlerDeps }
 
 type setSecretInput struct{ SecretPath }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // identityHandlers handles workload identity: the issuer and its keys, tasks' tokens, and grants to jobs.
-type identityHandlers struct{ *common }
+type identityHandlers struct{ *handlerDeps }
 
 const noIssuer = "workload identity is not configured: an operator must set identity.issuer"
 

@@ -14,7 +14,7 @@ import (
 )
 
 // usersOf returns the jobs visible to the caller that use a stored secret, or the given fields of it.
-func (s *common) usersOf(c *caller, v *engine.View, secret string, fields ...string) []api.SecretUser {
+func (s *handlerDeps) usersOf(c *caller, v *engine.View, secret string, fields ...string) []api.SecretUser {
 	users := []api.SecretUser{}
 	team, _, _ := strings.Cut(secret, "/")
 	v.Jobs(team+"/", func(r *record.Job) bool {
@@ -32,7 +32,7 @@ func (s *common) usersOf(c *caller, v *engine.View, secret string, fields ...str
 }
 
 // repositoriesOf returns the fields of a stored secret that Git repositories use, by repository.
-func (s *common) repositoriesOf(secret string) map[string][]string {
+func (s *handlerDeps) repositoriesOf(secret string) map[string][]string {
 	if s.Repositories == nil {
 		return nil
 	}
@@ -41,7 +41,9 @@ func (s *common) repositoriesOf(secret string) map[string][]string {
 
 // checkRepositoryUse returns an error if a repository uses an existing field that is about to be removed from a secret.
 // Core does the same for jobs, but does not know the settings of repositories.
-func (s *common) checkRepositoryUse(c *caller, v *engine.View, secret string, isRemoved func(field string) bool) error {
+func (s *handlerDeps) checkRepositoryUse(
+	c *caller, v *engine.View, secret string, isRemoved func(field string) bool,
+) error {
 	all := s.repositoriesOf(secret)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, field := range all[name] {
@@ -60,7 +62,7 @@ func (s *common) checkRepositoryUse(c *caller, v *engine.View, secret string, is
 }
 
 // useOf returns how a job uses a secret, or some of its fields, nil if it does not.
-func (s *common) useOf(v *engine.View, r *record.Job, secret string, fields []string) *api.SecretUser {
+func (s *handlerDeps) useOf(v *engine.View, r *record.Job, secret string, fields []string) *api.SecretUser {
 	d := v.Deploy(r.Key, r.Deploy)
 	spec := s.specs.Get(d)
 	if spec == nil || len(spec.Spec.Secrets) == 0 && path.Base(secret) != core.LoginsSecret {

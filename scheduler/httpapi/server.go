@@ -54,7 +54,7 @@ type Server struct {
 	*relay
 	handler http.Handler
 	api     *lazyAPI
-	cancel  context.CancelFunc // cancels common.ctx
+	cancel  context.CancelFunc // cancels handlerDeps.ctx
 }
 
 // New builds the API. It fails if metrics with the same names are already registered.
@@ -106,7 +106,7 @@ func New(o Options) (*Server, error) {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	shared := &common{
+	shared := &handlerDeps{
 		Options: o,
 		specs:   directory.NewSpecs(),
 		metrics: metrics,
@@ -190,7 +190,7 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	var wg sync.WaitGroup
 	defer s.streams.work.Wait()
 	defer wg.Wait()
-	wg.Go(tokenHandlers{s.common}.logInitCode)
+	wg.Go(tokenHandlers{s.handlerDeps}.logInitCode)
 	if s.Scheduler.Standby() {
 		wg.Go(func() { s.monitor.Run(s.ctx) })
 	}
@@ -213,7 +213,7 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 }
 
 // warnIfExposed logs a warning if the API, listening on address, is open to others on the network.
-func (s *common) warnIfExposed(address net.Addr) {
+func (s *handlerDeps) warnIfExposed(address net.Addr) {
 	tcp, ok := address.(*net.TCPAddr)
 	switch {
 	case !ok || tcp.IP.IsLoopback():

@@ -16,8 +16,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/verify/sources"
 )
 
-// common holds the state and dependencies that all handlers share.
-type common struct {
+// handlerDeps holds the state and dependencies that all handlers share.
+type handlerDeps struct {
 	Options
 	specs    *directory.Specs
 	metrics  *metrics
@@ -36,12 +36,12 @@ type common struct {
 
 // hasObservations reports whether the view has the observations of the cluster, or no other scheduler could have
 // them.
-func (s *common) hasObservations(v *engine.View) bool { return v.Leads || !s.Scheduler.Standby() }
+func (s *handlerDeps) hasObservations(v *engine.View) bool { return v.Leads || !s.Scheduler.Standby() }
 
 // streamContext returns a context that ends with the request, when the server stops, or when the caller's
 // credentials become invalid. In the last case, its cause is a *problem. A stream that trackStream has counted also
 // ends when another scheduler should serve it.
-func (s *common) streamContext(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *handlerDeps) streamContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, release := s.credentialContext(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(s.ctx, cancel)
@@ -54,7 +54,7 @@ func (s *common) streamContext(ctx context.Context) (context.Context, context.Ca
 }
 
 // credentialContext is like streamContext, but does not end when the server stops.
-func (s *common) credentialContext(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *handlerDeps) credentialContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	c := callerOf(ctx)
 	ctx, cancel := context.WithCancelCause(ctx)
 	release := func() { cancel(nil) }
@@ -82,7 +82,7 @@ func problemCause(ctx context.Context) *problem {
 }
 
 // setRoleHeaders sets the headers with this scheduler's role, the index of its state, and the leader.
-func (s *common) setRoleHeaders(w *responseWriter) {
+func (s *handlerDeps) setRoleHeaders(w *responseWriter) {
 	v, leader := s.Scheduler.View(), s.Scheduler.Leader()
 	w.setIndex(v)
 	w.Header().Set(api.HeaderRole, api.RoleStandby)
@@ -95,7 +95,7 @@ func (s *common) setRoleHeaders(w *responseWriter) {
 }
 
 // Freshness returns whether this scheduler's state is current. Run keeps it up to date.
-func (s *common) Freshness() freshness.Verdict {
+func (s *handlerDeps) Freshness() freshness.Verdict {
 	verdict, _ := s.monitor.Verdict()
 	return verdict
 }

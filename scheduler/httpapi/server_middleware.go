@@ -18,7 +18,7 @@ const responseTimeout = 60 * time.Second
 
 // baseMiddleware wraps all requests: it sets the index header, rejects cross-origin writes, handles HEAD as GET,
 // records metrics, and recovers from panics.
-func (s *common) baseMiddleware(next http.Handler) http.Handler {
+func (s *handlerDeps) baseMiddleware(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		w := &responseWriter{ResponseWriter: rw, route: "unmatched", request: r, body: trackBody(r)}
@@ -50,7 +50,7 @@ func (s *common) baseMiddleware(next http.Handler) http.Handler {
 
 // recover turns a panic into a 500 response. It re-raises http.ErrAbortHandler, which aborts a response that the client
 // would otherwise consider complete.
-func (s *common) recover(w *responseWriter, r *http.Request) {
+func (s *handlerDeps) recover(w *responseWriter, r *http.Request) {
 	p := recover()
 	if p == nil {
 		return

@@ -16,7 +16,7 @@ import (
 
 // probeHandlers serves the health probes, metrics, OpenAPI document and index page.
 type probeHandlers struct {
-	*common
+	*handlerDeps
 	openAPI func() (openAPIDoc, error)
 }
 

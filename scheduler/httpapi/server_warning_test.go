@@ -16,7 +16,7 @@ func TestWarnIfExposed(t *testing.T) {
 	output := func(ip net.IP, o Options) string {
 		var log bytes.Buffer
 		o.Log = slog.New(slog.NewTextHandler(&log, nil))
-		(&common{Options: o}).warnIfExposed(&net.TCPAddr{IP: ip, Port: 7300})
+		(&handlerDeps{Options: o}).warnIfExposed(&net.TCPAddr{IP: ip, Port: 7300})
 		return log.String()
 	}
 	outside, loopback := net.IPv4(10, 0, 0, 5), net.IPv6loopback

@@ -11,7 +11,7 @@ import (
 )
 
 // taskHandlers handles operations on tasks.
-type taskHandlers struct{ *common }
+type taskHandlers struct{ *handlerDeps }
 
 // TaskFilter holds the parameters of lists of tasks.
 type TaskFilter struct {

@@ -17,7 +17,7 @@ import (
 
 // fileHandlers handles reads of the files and logs of tasks.
 type fileHandlers struct {
-	*common
+	*handlerDeps
 	agents *http.Client
 }
 
@@ -75,7 +75,7 @@ func hasEnded(v *engine.View, task string) bool {
 }
 
 // waitForEnd returns when a task has ended, or ctx has.
-func (s *common) waitForEnd(ctx context.Context, task string) {
+func (s *handlerDeps) waitForEnd(ctx context.Context, task string) {
 	for v := s.Scheduler.View(); ctx.Err() == nil && !hasEnded(v, task); {
 		_ = nextView(ctx, s.Scheduler, &v, minPollInterval)
 	}

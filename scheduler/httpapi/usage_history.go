@@ -15,7 +15,7 @@ import (
 )
 
 // usageHandlers handles reads of the past usage of jobs.
-type usageHandlers struct{ *common }
+type usageHandlers struct{ *handlerDeps }
 
 // PeriodParams selects a period of past usage.
 type PeriodParams struct {

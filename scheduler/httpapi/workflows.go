@@ -15,7 +15,7 @@ import (
 )
 
 // workflowHandlers handles operations on the runs of workflows.
-type workflowHandlers struct{ *common }
+type workflowHandlers struct{ *handlerDeps }
 
 type listWorkflowRunsInput struct {
 	JobPath
@@ -81,7 +81,7 @@ func (s workflowHandlers) getWorkflowRun(
 
 // childPendingReason returns why a child run of a started task has no agent, or "" if all have one or the reason is not
 // known yet.
-func (s *common) childPendingReason(ctx context.Context, v *engine.View, t *flow.Task) string {
+func (s *handlerDeps) childPendingReason(ctx context.Context, v *engine.View, t *flow.Task) string {
 	for _, r := range t.Runs {
 		task := v.Task(r.Task)
 		if task.GetState() != record.TaskState_TASK_STATE_PENDING {
@@ -100,7 +100,7 @@ func (s *common) childPendingReason(ctx context.Context, v *engine.View, t *flow
 	return ""
 }
 
-func (s *common) checkWorkflow(v *engine.View, job JobPath) error {
+func (s *handlerDeps) checkWorkflow(v *engine.View, job JobPath) error {
 	r, err := job.lookup(v)
 	if err != nil {
 		return err

@@ -63,7 +63,7 @@ func lostDates(job string, timeline *interval.Timeline) []api.Gap {
 }
 
 // timelineOf returns the timeline of a job, nil if it has neither a schedule nor past ones. job may be nil.
-func (s *common) timelineOf(v *engine.View, job *record.Job) *interval.Timeline {
+func (s *handlerDeps) timelineOf(v *engine.View, job *record.Job) *interval.Timeline {
 	if job == nil {
 		return nil
 	}

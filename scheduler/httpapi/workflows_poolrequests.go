@@ -66,7 +66,9 @@ func parseDeployPools(pools map[string]api.PoolRequest) (all core.DeployPools, _
 }
 
 // permittedPools returns the pools that a deploy sets. A caller who may not set a pool can still declare it as it is.
-func (s *common) permittedPools(ctx context.Context, pools map[string]api.PoolRequest) (all core.DeployPools, _ error) {
+func (s *handlerDeps) permittedPools(
+	ctx context.Context, pools map[string]api.PoolRequest,
+) (all core.DeployPools, _ error) {
 	declared, err := parseDeployPools(pools)
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (in PlannedPools) pools() (map[string]*record.Pool, error) {
 }
 
 // poolHandlers handles operations on pools.
-type poolHandlers struct{ *common }
+type poolHandlers struct{ *handlerDeps }
 
 func (s poolHandlers) listPools(
 	ctx context.Context, v *engine.View, _ *ReadParams,
@@ -91,7 +91,7 @@ func (s poolHandlers) removePool(ctx context.Context, in *PoolPath) (*opResponse
 const maxPoolHolders, maxHoldersNamed = 100, 3
 
 // poolHolders returns the child runs that hold a slot, by pool, oldest first.
-func (s *common) poolHolders(v *engine.View) map[string][]*record.Run {
+func (s *handlerDeps) poolHolders(v *engine.View) map[string][]*record.Run {
 	holders := map[string][]*record.Run{}
 	for r := range v.AllRuns {
 		p := r.Parent

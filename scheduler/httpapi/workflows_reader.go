@@ -20,7 +20,7 @@ import (
 // workflowReader reads the runs of a workflow with their tasks, for one request. An ended run, its definition, and its
 // child runs each leave the live state independently, so any of them may be only in history.
 type workflowReader struct {
-	*common
+	*handlerDeps
 	v   *engine.View
 	job string
 
@@ -46,8 +46,8 @@ func (d *definition) zoneOf(w *record.Run) *time.Location {
 	return cmp.Or(loadZone(name), time.UTC)
 }
 
-func (s *common) newWorkflowReader(v *engine.View, job string) *workflowReader {
-	return &workflowReader{common: s, v: v, job: job, definitions: map[uint32]*definition{},
+func (s *handlerDeps) newWorkflowReader(v *engine.View, job string) *workflowReader {
+	return &workflowReader{handlerDeps: s, v: v, job: job, definitions: map[uint32]*definition{},
 		childRuns: map[string][]*record.Run{}, indexed: map[string]bool{}}
 }
 

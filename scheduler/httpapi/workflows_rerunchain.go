@@ -27,7 +27,7 @@ type chainReader struct {
 	exhausted bool
 }
 
-func (s *common) newChainReader(v *engine.View, job string) *chainReader {
+func (s *handlerDeps) newChainReader(v *engine.View, job string) *chainReader {
 	return &chainReader{workflowReader: s.newWorkflowReader(v, job)}
 }
 
