@@ -59,7 +59,7 @@ func (m *model) mark(r *run, name string, v values) bool {
 
 func (m *model) markFinished(old *run, name string, v values) bool {
 	r := m.continuation(old, "", &task{taskSpec: taskSpec{name: name}, state: succeeded, marked: true, values: v})
-	if r == nil || r.task(name) == nil || old.isSuperseded() || !r.mayStart() {
+	if r == nil || r.task(name) == nil || old.isSuperseded() || r.hasNothingToUndo() || !r.mayStart() {
 		return false
 	}
 	if r.hasBadSkip(r.task(name), v) || r.lacksValue(name, v) {

@@ -273,6 +273,9 @@ func (m *model) planRerun(old *run, from string) *run {
 		return nil
 	}
 	r := m.continuation(old, from, nil)
+	if r != nil && r.hasNothingToUndo() {
+		return nil
+	}
 	if r != nil && from != "" && !slices.Contains(r.preview().Tasks, from) {
 		m.reach("rerun: rejected if from would not run")
 		return nil
@@ -286,11 +289,13 @@ func (r *run) isSuperseded() bool {
 	})
 }
 
+// hasNothingToUndo reports whether a planned rerun retries only the teardowns of a run that never ran.
+func (r *run) hasNothingToUndo() bool {
+	return r.onlyTeardowns && (r.rerunOf.state == skipped || r.rerunOf.state == missed)
+}
+
 // mayStart reports whether a planned rerun is accepted.
 func (r *run) mayStart() bool {
-	if r.onlyTeardowns && (r.rerunOf.state == skipped || r.rerunOf.state == missed) {
-		return false
-	}
 	return !r.job.paused && (r.rerunOf.isReplaceable() || !r.job.isBusy(r.interval))
 }
 
