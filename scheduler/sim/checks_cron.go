@@ -71,6 +71,19 @@ func (c *checks) runWritten(before, after *record.Run) {
 	c.crons.recorded[after.Job] += max(1, int(after.Missed))
 }
 
+// hasLostRetries reports whether a run that has failed may end without its remaining retries: it was replaced, or its
+// workflow stopped it when its task had just failed.
+func (c *checks) hasLostRetries(before, after *record.Run) bool {
+	if !after.Cancel || after.Failures == 0 || after.Failures > after.Retries {
+		return false
+	}
+	if after.Parent == nil {
+		return after.Replaced
+	}
+	workflow, _ := c.w.journal.decoded[record.RunKey(after.Parent.Job, after.Parent.Run)].(*record.Run)
+	return workflow.GetReplaced() || after.Failures > before.Failures || before.State.Terminal()
+}
+
 // checkRunChange checks that a finished run does not change its state, and that failures are counted.
 func (c *checks) checkRunChange(before, after *record.Run) {
 	switch {
@@ -81,7 +94,8 @@ func (c *checks) checkRunChange(before, after *record.Run) {
 		c.fail("what counts up never goes back: run %s of %s had %d failures in %d attempts, and has %d in %d",
 			after.Id, after.Job, before.Failures, before.Attempts, after.Failures, after.Attempts)
 	case isWorkflow(after.Job): // it has no attempts
-	case after.State == record.RunState_RUN_STATE_FAILED && after.Failures != after.Retries+1:
+	case after.State == record.RunState_RUN_STATE_FAILED && after.Failures != after.Retries+1 &&
+		!c.hasLostRetries(before, after):
 		c.fail("a run fails after its retries: run %s of %s has %d and failed after %d failures",
 			after.Id, after.Job, after.Retries, after.Failures)
 	case c.checkBeforeAttempt(before, after):
