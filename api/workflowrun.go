@@ -104,8 +104,13 @@ type Gap struct {
 	RunInterval
 	Command string `json:"command"` // command line that fills the gap
 	// Only in a list of lost dates: those that no run gets, because this one interval spans a change of schedule.
-	LostDates []string `json:"lost_dates,omitempty"`
-	Warning   string   `json:"warning,omitempty"` // explains the lost dates, for people
+	Lost *LostDates `json:"lost,omitempty"`
+}
+
+// LostDates are the dates that a change of schedule has left without a run.
+type LostDates struct {
+	Dates   []string `json:"dates"`   // in order, such as 2026-01-01
+	Warning string   `json:"warning"` // explains the lost dates, for people
 }
 
 // RunPart identifies the workflow task that a child run belongs to.

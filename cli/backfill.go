@@ -144,7 +144,7 @@ func gapsCommand(a *app) *cobra.Command {
 				return err
 			}
 			for _, gap := range lost {
-				a.warn(gap.Warning)
+				a.warn(gap.Lost.Warning)
 			}
 			return a.show(page.Items, func() {
 				printGaps(a.output, args[0], page.Items, len(page.Items))
@@ -166,7 +166,7 @@ func lostDates(ctx context.Context, c *client.Client, job string) ([]api.Gap, er
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(page.Items, func(gap api.Gap) bool { return len(gap.LostDates) == 0 }), nil
+	return slices.DeleteFunc(page.Items, func(gap api.Gap) bool { return gap.Lost == nil }), nil
 }
 
 // maxGapsShown is how many gaps other commands print.

@@ -32,8 +32,8 @@ func resolveRun(ctx context.Context, c *client.Client, arg string) (target, erro
 	case len(runs) == 0:
 		lost, _ := lostDates(ctx, c, t.job) // they only explain the error
 		for _, gap := range lost {
-			if slices.Contains(gap.LostDates, t.rest) {
-				return t, notFoundf("%s", gap.Warning)
+			if slices.Contains(gap.Lost.Dates, t.rest) {
+				return t, notFoundf("%s", gap.Lost.Warning)
 			}
 		}
 		return t, notFoundf("%s has no run with the date %s: `perigee run list %[1]s` lists its runs", t.job, t.rest)

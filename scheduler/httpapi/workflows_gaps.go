@@ -53,9 +53,9 @@ func lostDates(job string, timeline *interval.Timeline) []api.Gap {
 	all := []api.Gap{}
 	for _, loss := range timeline.Losses(math.MinInt64, math.MaxInt64) {
 		gap := api.Gap{RunInterval: runInterval(loss.Since, loss.Through, timeline.Zone(loss.Since)),
-			Command: loss.SplitCommand(job), Warning: loss.Warning(job)}
+			Command: loss.SplitCommand(job), Lost: &api.LostDates{Warning: loss.Warning(job)}}
 		for _, date := range loss.Dates {
-			gap.LostDates = append(gap.LostDates, date.Format(time.DateOnly))
+			gap.Lost.Dates = append(gap.Lost.Dates, date.Format(time.DateOnly))
 		}
 		all = append(all, gap)
 	}
