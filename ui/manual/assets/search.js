@@ -3,6 +3,7 @@
 /** @typedef {{url: string, page: string, heading: string, text: string}} Section */
 
 const maxResults = 30;
+const quotedHeadingBoost = 2;
 const secondaryPages = /^migrating\/|^reference\/(api\/|cli\.|\w+-(import|api)\.)/;
 const stopWords = new Set("a an and are can do does for how i in is it my of on the to what why with".split(" "));
 
@@ -62,6 +63,17 @@ function scoreOf(section, patterns) {
 }
 
 /**
+ * Returns the factor for a section's score. Somebody who types several words of a heading wants that section.
+ * @param {Section} section
+ * @param {string} query
+ */
+function boostOf(section, query) {
+  const phrase = query.trim().toLowerCase();
+  const quotesHeading = phrase.includes(" ") && section.heading.toLowerCase().includes(phrase);
+  return quotesHeading ? quotedHeadingBoost : 1;
+}
+
+/**
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag
  * @param {...(Node | string)} children
@@ -92,7 +104,10 @@ async function search() {
   const patterns = patternsOf(input.value);
   const translated = patternsOf(synonyms.reduce((q, [term, ours]) => q.replace(term, ours), input.value.toLowerCase()));
   const found = (sections ?? [])
-    .map((section) => ({ section, score: Math.max(scoreOf(section, patterns), scoreOf(section, translated)) }))
+    .map((section) => {
+      const relevance = Math.max(scoreOf(section, patterns), scoreOf(section, translated));
+      return { section, score: relevance * boostOf(section, input.value) };
+    })
     .filter(({ score }) => score > 0)
     .sort((a, b) => b.score - a.score);
   const count = `${found.length || "No"} ${found.length === 1 ? "result" : "results"}`;
