@@ -120,9 +120,12 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 		}
 	}
 	failedBeforeReplacement := w.Replaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
-	mustFail := w.TimedOut || failedBeforeReplacement || !w.Cancel && failedTask != ""
+	isCancelled := w.Cancel && !f.wasCancelledInTeardown()
+	stoppedByRestore := isCancelled && w.Restored
+	mustFail := w.TimedOut || failedBeforeReplacement || stoppedByRestore || !isCancelled && failedTask != ""
+	c.checkTeardownRan(f)
 	switch {
-	case (w.State == runCancelled) != (w.Cancel && !mustFail), (w.State == runFailed) != mustFail:
+	case (w.State == runCancelled) != (isCancelled && !mustFail), (w.State == runFailed) != mustFail:
 		c.fail("a run ends as its tasks do: run %s of %s is %v (%s), cancelled: %v, and its bad task is %q",
 			w.Id, w.Job, w.State, w.Reason, w.Cancel, failedTask)
 	case w.TimedOut:

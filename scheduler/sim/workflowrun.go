@@ -50,7 +50,7 @@ func (c *checks) workflowRun(job, id string) *workflowRun {
 
 // needs returns the direct upstream tasks of a task.
 func (f *workflowRun) needs(task string) []string {
-	all := append(f.sources(task), f.spec.Tasks[task].Needs...)
+	all := slices.Concat(f.sources(task), f.spec.Tasks[task].Needs, f.spec.Tasks[task].Undoes)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
@@ -129,6 +129,9 @@ func (f *workflowRun) expectedRuns(task string) int {
 // trigger evaluates a task's trigger rule: outcomeSucceeded if it may start, outcomeSkipped if it must not, and
 // outcomeOpen if that is undecided.
 func (f *workflowRun) trigger(task string) outcome {
+	if task == teardownName {
+		return f.teardownTrigger()
+	}
 	n, outcomes := map[outcome]int{}, map[string]outcome{}
 	needs := f.needs(task)
 	for _, need := range needs {

@@ -115,6 +115,9 @@ func (u *users) workflow(j workflowJob) *api.Spec {
 	for i := range 1 + rng.IntN(6) {
 		spec.Tasks[taskName(i)] = u.workflowTask(spec, i)
 	}
+	if len(spec.Tasks)%3 == 0 {
+		spec.Tasks[teardownName] = newTeardown(spec.TaskNames())
+	}
 	return spec
 }
 
