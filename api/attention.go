@@ -21,6 +21,8 @@ type Attention struct {
 	Volume      string          `json:"volume,omitempty"`       // ID of a persistent volume with the problem
 	Agent       string          `json:"agent,omitempty"`        // ID of the agent with the problem
 	Host        string          `json:"host,omitempty"`         // host name of that agent
+	// The root cause, its consequence and the next step, for people.
+	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
 }
 
 // Subject names the job, repository, deploy group or agent.

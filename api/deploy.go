@@ -70,6 +70,8 @@ type Deploy struct {
 	Secrets map[string]uint32 `json:"secrets,omitempty"`
 	// Versions of those secrets that a rollback to this deploy would use now; only when a single deploy is read.
 	RollbackSecrets []RollbackSecret `json:"rollback_secrets,omitempty"`
+	// Why the deploy failed, and what to do; only if it has failed, is rolled back after a failure, or is paused by one.
+	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
 }
 
 // RolloutPhase is the current activity of a deploy in progress.

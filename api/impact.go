@@ -16,6 +16,8 @@ type Impact struct {
 	Wanted     int         `json:"wanted,omitempty"`     // instances that should serve
 	Cause      Attention   `json:"cause"`                // the problem that explains the level
 	More       int         `json:"more,omitempty"`       // how many other problems the job has
+	// How many other root causes those problems have.
+	MoreCauses int `json:"more_causes,omitempty"`
 }
 
 // ImpactLevel is the severity of an Impact.

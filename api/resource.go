@@ -10,8 +10,10 @@ type Job struct {
 	Job   string `json:"job"`   // name of the job, as team/stage/name
 	Kind  Kind   `json:"kind"`  // when the job's tasks run
 	State string `json:"state"` // coarse form of `status`, which ignores failures and results
-	// State of the job in one word, as the command line and the web interface show it.
+	// State of the job in one word. Unlike `health`, it ignores the impact of problems.
 	DetailedState string `json:"status,omitempty"`
+	// Condition of the job in one word, as the command line and the web interface show it.
+	Health JobHealth `json:"health,omitempty"`
 	// True when the job's stage is in the setting `stages.production`.
 	Production bool `json:"production,omitempty"`
 	// Revision for If-Match; it grows with every change that a user makes.

@@ -16,6 +16,8 @@ type Summary struct {
 	Deploying int            `json:"deploying"` // how many deploys are in progress
 	// How many jobs there are, by `status`.
 	Statuses map[string]int `json:"statuses,omitempty"`
+	// How many jobs there are, by `health`.
+	Health map[JobHealth]int `json:"health,omitempty"`
 	// Deploys in progress without their specs, newest first; at most 50.
 	Deploys []Deploy `json:"deploys"`
 	// Why tasks are pending, most tasks first; at most 10 reasons.

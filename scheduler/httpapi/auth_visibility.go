@@ -203,6 +203,7 @@ var nameSegment = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 func (c *caller) redactAttention(all []api.Attention) []api.Attention {
 	for i := range all {
 		all[i].Message = c.withoutPreemptor(all[i].Message)
+		all[i].Diagnosis.Cause = c.withoutPreemptor(all[i].Diagnosis.Cause)
 	}
 	return all
 }

@@ -61,6 +61,7 @@ func (s clusterHandlers) completeAttention(out *api.Summary, v *engine.View, c *
 	for i := range out.Impacts {
 		cause := &out.Impacts[i].Cause
 		cause.Message = c.withoutPreemptor(cause.Message)
+		cause.Diagnosis.Cause = c.withoutPreemptor(cause.Diagnosis.Cause)
 	}
 	// Failed runs can be many, and must not displace an outage.
 	var runs []*api.Attention
@@ -132,7 +133,7 @@ func sumAgents(out *api.Summary, agents []placement.Status, attribute string) {
 // sumJobs adds up the jobs that the caller may see. They are in order of team.
 func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job string) bool) {
 	out.Jobs, out.Teams, out.Deploys = map[string]int{}, []api.Team{}, []api.Deploy{}
-	out.Statuses = map[string]int{}
+	out.Statuses, out.Health = map[string]int{}, map[api.JobHealth]int{}
 	var used placement.Amounts // by the current team
 	var deploying []*record.Deploy
 	v.Jobs("", func(r *record.Job) bool {
@@ -154,7 +155,9 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 			out.Jobs[f.State]++
 			out.Statuses[attention.JobStatus(r, f)]++
 			team.Jobs++
-			if problems := s.finder.OfJob(v, r, f); len(problems) > 0 {
+			problems := s.finder.OfJob(v, r, f)
+			out.Health[attention.JobHealth(v, r, f, problems)]++
+			if len(problems) > 0 {
 				out.Attention = append(out.Attention, problems...)
 				impact := attention.JobImpact(v, r, f, problems)
 				impact.Production = s.isProduction(r.Key)

@@ -25,7 +25,7 @@ import (
 // apiJob returns the API's form of a job, with its spec if withSpec is set.
 func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job, withSpec bool) api.Job {
 	facts := s.finder.FactsOf(v, r)
-	tasks := facts.Tasks
+	tasks, problems := facts.Tasks, s.finder.OfJob(v, r, facts)
 	current, latest := v.Deploy(r.Key, r.Deploy), v.Deploy(r.Key, r.LastDeploy)
 	j := api.Job{
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
@@ -36,7 +36,8 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),
 		DetailedState: attention.JobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
 		ActiveRuns: facts.Active, WaitingRuns: facts.Waiting, Builds: s.buildsOf(v, r, facts).List,
-		LastResult: attention.LastResult(r), Attention: callerOf(ctx).redactAttention(s.finder.OfJob(v, r, facts)),
+		LastResult: attention.LastResult(r), Health: attention.JobHealth(v, r, facts, problems),
+		Attention: callerOf(ctx).redactAttention(problems),
 	}
 	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)

@@ -44,6 +44,7 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 	}
 	for i := range all {
 		all[i].Job = r.Key
+		all[i].Diagnosis = roughDiagnosis(all[i].Message, r.Key)
 	}
 	return all
 }

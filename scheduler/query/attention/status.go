@@ -58,6 +58,19 @@ func JobStatus(r *record.Job, f *Facts) string {
 	return f.State
 }
 
+// JobHealth returns the condition of a job that has these problems, which OfJob has found.
+func JobHealth(v *engine.View, r *record.Job, f *Facts, problems []api.Attention) api.JobHealth {
+	if len(problems) > 0 {
+		return JobImpact(v, r, f, problems).Health()
+	}
+	switch status := JobStatus(r, f); status {
+	case "failing", "failed", "missed": // too recent to need attention
+		return api.HealthWaiting
+	default:
+		return api.JobHealth(status)
+	}
+}
+
 // LastResult returns a job's newest unresolved failure, or else how its last run ended. It is nil before the first.
 func LastResult(r *record.Job) *api.RunResult {
 	if sets := r.Results.GetFailures(); len(sets) > 0 {
