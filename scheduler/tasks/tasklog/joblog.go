@@ -110,7 +110,7 @@ func (l *JobLog) openStreams(t *record.Task, joined bool) (streams []*taskStream
 		}
 		streams = append(streams, s)
 	}
-	task.openCount = len(streams)
+	task.streams = streams
 	return streams
 }
 

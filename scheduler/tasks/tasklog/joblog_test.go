@@ -2,6 +2,7 @@ package tasklog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	endian "encoding/binary"
 	"encoding/json"
@@ -279,6 +280,33 @@ func TestJobLog_RetryStartsAfterTheLastLineOfTheAttemptBefore(t *testing.T) {
 		require.Equal(t,
 			[]string{"0", "task t-0 ended: failed", "task t-1 started on host-1", "0", "task t-1 ended: failed"}, got)
 	})
+}
+
+// After a rollback, the log of a healthy service ends with its own lines, not with the end of the failed task.
+func TestJobLog_NotesTheEndOfATaskAtItsTime(t *testing.T) {
+	t.Parallel()
+	for _, lastLines := range []int{-1, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(2, fleetLine)
+			f.begun = f.begun.Add(-time.Minute)
+			failed, healthy := f.tasks[0], f.tasks[1]
+			failed.State, failed.EndedAt = record.TaskState_TASK_STATE_FAILED, f.begun.UnixMilli()+10
+			healthy.Instance = 50 // writes 50 ms after the other
+			failed.LaunchedAt, healthy.LaunchedAt = f.begun.UnixMilli(), f.begun.UnixMilli()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var got []string
+			f.write(ctx, JobLog{Lines: lastLines, Follow: true}, func(b []byte) bool {
+				for text := range bytes.Lines(b) {
+					var line api.JobLogLine
+					require.NoError(t, json.Unmarshal(text, &line))
+					got = append(got, cmp.Or(line.Note, "line of "+line.Task))
+				}
+				return true
+			})
+			require.Equal(t, []string{"line of t-0", "task t-0 ended: failed", "line of t-1"}, got)
+		})
+	}
 }
 
 // BenchmarkJobLog merges 300 logs from the beginning.

@@ -77,6 +77,7 @@ func (m *merge) run(ctx context.Context, write func([]byte) bool) bool {
 		}
 		m.joinNewTasks()
 		m.findHanging()
+		m.queueEndNotes()
 		m.emitReady()
 		m.writeNextNote()
 		if time.Since(m.flushedAt) >= m.Heartbeat {
@@ -165,6 +166,28 @@ func (m *merge) findHanging() {
 	}
 }
 
+// queueEndNotes adds a last line to each task whose streams are complete, so that the note about its end is merged by
+// time like its output.
+func (m *merge) queueEndNotes() {
+	if !m.Follow {
+		return
+	}
+	isOpen := func(s *taskStream) bool { return s.reading || !s.ended }
+	for _, s := range m.streams {
+		task := s.task
+		if task.isEndQueued || slices.ContainsFunc(task.streams, isOpen) {
+			continue
+		}
+		task.isEndQueued = true
+		task.record = m.Tasks.State(task.record)
+		at := time.UnixMilli(min(task.record.EndedAt, time.Now().UnixMilli()))
+		for _, stream := range task.streams { // the agent's clock may be ahead
+			at = later(at, stream.last.Add(time.Nanosecond))
+		}
+		s.lines = append(s.lines, timedLine{at: at, isEnd: true})
+	}
+}
+
 // emitReady writes the lines that no unread line can precede.
 func (m *merge) emitReady() {
 	until, waiting := time.Now().Add(time.Hour), 0
@@ -224,17 +247,8 @@ func (m *merge) emitReady() {
 // removeFinished removes streams that are complete.
 func (m *merge) removeFinished() {
 	m.streams = slices.DeleteFunc(m.streams, func(s *taskStream) bool {
-		if s.reading || len(s.lines) > 0 || !s.ended && !m.abandoned[s.task.record.AgentUrl] {
-			return false
-		}
-		s.task.openCount--
-		if s.task.openCount == 0 && m.Follow {
-			t := m.Tasks.State(s.task.record)
-			line := newNote(t, t.EndedAt, "task %s ended: %s", t.Id, formatOutcome(t))
-			line.Ended, line.Lifecycle = true, true
-			m.encode(&line)
-		}
-		return true
+		isOver := !s.reading && (s.ended || m.abandoned[s.task.record.AgentUrl])
+		return isOver && len(s.lines) == 0
 	})
 }
 

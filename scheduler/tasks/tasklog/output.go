@@ -11,6 +11,10 @@ import (
 
 // write adds a line to the output.
 func (m *merge) write(s *taskStream, l *timedLine) {
+	if l.isEnd {
+		m.writeEndNote(s.task.record)
+		return
+	}
 	line := newLine(s.task.record)
 	line.Stream, line.LogLine = s.log.Stream, l.LogLine
 	if !l.writtenAt.IsZero() {
@@ -23,6 +27,12 @@ func (m *merge) write(s *taskStream, l *timedLine) {
 // writeNote adds a note about a task; at is its time in milliseconds, 0 for now.
 func (m *merge) writeNote(t *record.Task, at int64, format string, args ...any) {
 	line := newNote(t, at, format, args...)
+	m.encode(&line)
+}
+
+func (m *merge) writeEndNote(t *record.Task) {
+	line := newNote(t, t.EndedAt, "task %s ended: %s", t.Id, formatOutcome(t))
+	line.Ended, line.Lifecycle = true, true
 	m.encode(&line)
 }
 

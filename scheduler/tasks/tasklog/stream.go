@@ -12,9 +12,10 @@ import (
 
 // mergedTask is a task in a merged log.
 type mergedTask struct {
-	record    *record.Task // as last seen
-	list      *listingCache
-	openCount int // streams that are not complete
+	record      *record.Task // as last seen
+	list        *listingCache
+	streams     []*taskStream
+	isEndQueued bool // the note about its end is among the lines of a stream, or was sent
 
 	// When to poll the agent next, and the interval after that.
 	due      time.Time
@@ -54,6 +55,7 @@ type timedLine struct {
 	api.LogLine
 	at        time.Time // sort key
 	writtenAt time.Time // when the line was written; zero if at is an estimate
+	isEnd     bool      // it stands for the note that the task has ended
 }
 
 // read reads the next lines from the agent.
