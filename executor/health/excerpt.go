@@ -10,6 +10,8 @@ import (
 	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
 // maxErrorLen bounds the message of a failed check, and maxOutputLen the task's own output within it, in characters.
@@ -20,7 +22,8 @@ const (
 
 // excerpt returns the start of a text as a single line.
 func excerpt(text string, limit int) string {
-	line := []rune(strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool {
+	text = process.StripEscapes(strings.ToValidUTF8(text, "?"))
+	line := []rune(strings.Join(strings.FieldsFunc(text, func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.IsControl(r)
 	}), " "))
 	if len(line) > limit {

@@ -63,5 +63,6 @@ func TestEvaluator_ReportsErrorsDuringStartup(t *testing.T) {
 func TestExcerpt_IsOneLineOfBoundedLength(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, `{ "status": "down" }`, excerpt("{\r\n  \"status\":\t\"down\"\n}\n", 100))
+	require.Equal(t, "ERROR down", excerpt("\x1b[1;31mERROR\x1b[0m down", 100))
 	require.Equal(t, "ü ü…", excerpt("ü\x1b\x00ü\xffü", 3))
 }

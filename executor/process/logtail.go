@@ -52,7 +52,7 @@ type Quote struct {
 
 func (t *logTail) quote() Quote {
 	t.mu.Lock()
-	text := strings.TrimSpace(strings.ToValidUTF8(string(t.data), "?"))
+	text := strings.TrimSpace(StripEscapes(strings.ToValidUTF8(string(t.data), "?")))
 	if t.isCut && text != "" {
 		text = cutMark + text
 	}
