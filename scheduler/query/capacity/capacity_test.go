@@ -152,6 +152,43 @@ func TestQueue_NeedsAMachineForAShortRunThatExceedsAllAgents(t *testing.T) {
 	}
 }
 
+func TestQueue_CountsWholeTasksOnAgentsThatCanRunThem(t *testing.T) {
+	t.Parallel()
+	const sevenCPUs = `"resources":{"cpus":7,"memory":"1GiB"}`
+	for name, test := range map[string]struct {
+		fields                      string
+		agentCPUs, minutes          int64
+		busyCPUs, jobs, tasks, need int
+	}{
+		"too large for the agents":  {fields: sevenCPUs, agentCPUs: 4, jobs: 1, tasks: 5, need: 3},
+		"of several jobs":           {fields: sevenCPUs, agentCPUs: 4, jobs: 5, tasks: 1, need: 3},
+		"short, so they take turns": {fields: sevenCPUs, agentCPUs: 4, minutes: 2, jobs: 5, tasks: 2, need: 1},
+		"too large for the gaps":    {fields: sevenCPUs, agentCPUs: 16, busyCPUs: 10, jobs: 1, tasks: 5, need: 3},
+		"that fit into the gaps":    {fields: sevenCPUs, agentCPUs: 16, busyCPUs: 9, jobs: 1, tasks: 5, need: 0},
+		"for another rack": {
+			fields: sevenCPUs + `,"constraints":["rack = new"]`, agentCPUs: 16, jobs: 1, tasks: 5, need: 3,
+		},
+	} {
+		c := newCluster(t, 20)
+		machine := c.state.Observed.Agents[0]
+		machine.Attributes = placement.Attributes{{Name: "rack", Value: "new"}}
+		c.job("web/prod/shop", `{"kind":"service"}`)
+		for i := range c.state.Observed.Agents {
+			c.state.Observed.Agents[i].Total.CPUs = test.agentCPUs * 1000
+			c.add(test.busyCPUs, "web/prod/shop", running, i, 500)
+		}
+		for i := range test.jobs {
+			job := fmt.Sprint("ml/devel/train-", i)
+			c.job(job, "{"+test.fields+"}")
+			if test.minutes > 0 {
+				c.addFinished(job, test.minutes)
+			}
+			c.add(test.tasks, job, pending, 0, 0)
+		}
+		require.Equal(t, test.need, Queue(&c.state, &machine, within).Need, name)
+	}
+}
+
 func TestQueue_IgnoresUnplaceableTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

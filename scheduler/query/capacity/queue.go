@@ -16,6 +16,8 @@ const (
 	maxUtilization = 0.9
 	// maxTrialLanes limits the lanes that get a trial placement, starting with the lanes with the most tasks.
 	maxTrialLanes = 200
+	// roundingError keeps a whole number from being rounded up.
+	roundingError = 1e-9
 )
 
 // Queue reports the pending tasks, and how many more machines would start all of them within a horizon, in ms.
@@ -27,6 +29,7 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 	}
 	slices.SortStableFunc(l.lanes, func(a, b *lane) int { return cmp.Or(b.tasks-a.tasks, cmp.Compare(a.job, b.job)) })
 	var pending demand
+	var batches []batch
 	stuck, left := false, maps.Clone(s.Observed.Launchable)
 	for i, w := range l.lanes {
 		q := api.QueuedNeed{Job: w.job, Tasks: w.tasks, Oldest: age(s, w.oldest), Needs: resources(w.needs)}
@@ -54,9 +57,13 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 			if w.spec.Kind == api.KindService {
 				duration = forever
 			}
-			pending.add(w.needs, float64(launchable)*float64(min(duration, horizon)))
+			taskTime := float64(launchable) * float64(min(duration, horizon))
+			pending.add(w.needs, taskTime)
 			out.Helped += launchable
-			stuck = stuck || s.Now-w.oldest >= horizon || i < maxTrialLanes && exceedsAllAgents(s, w.needs)
+			stuck = stuck || s.Now-w.oldest >= horizon
+			if i < maxTrialLanes {
+				batches = append(batches, batch{lane: w, slots: taskTime / float64(horizon)})
+			}
 		}
 		out.Tasks, out.Oldest = out.Tasks+w.tasks, max(out.Oldest, q.Oldest)
 		out.Waiting = append(out.Waiting, q)
@@ -70,22 +77,12 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 		return cmp.Or(b.Tasks-a.Tasks, cmp.Compare(a.Job, b.Job), cmp.Compare(a.Group, b.Group))
 	})
 	if out.Helped > 0 {
-		out.Need = l.machinesNeeded(s, machine, pending)
+		out.Need = max(l.machinesNeeded(s, machine, pending), l.machinesToPack(s, machine, batches))
 		if out.Need == 0 && stuck { // there is enough capacity, but it is too fragmented
 			out.Need = 1
 		}
 	}
 	return out
-}
-
-// exceedsAllAgents reports whether a task is too large for each agent, even when that is idle.
-func exceedsAllAgents(s *State, needs placement.Amounts) bool {
-	for i := range s.Observed.Agents {
-		if total := s.Observed.Agents[i].Total; total == (placement.Amounts{}) || needs.Max(total) == total {
-			return false
-		}
-	}
-	return true
 }
 
 // machinesNeeded returns how many more machines the pending demand needs, on top of running tasks and arriving runs.
@@ -104,7 +101,7 @@ func (l *load) machinesNeeded(s *State, machine *placement.Status, pending deman
 		shortfall(sum.cpus, supply.CPUs), shortfall(sum.memory, supply.Memory), shortfall(sum.disk, supply.Disk),
 		shortfall(sum.gpus, supply.GPUs),
 	}
-	return int(math.Ceil(missing.share(machine.Total, ms)/maxUtilization - 1e-9))
+	return int(math.Ceil(missing.share(machine.Total, ms)/maxUtilization - roundingError))
 }
 
 // unplaceableReason returns why a lane's tasks could not run on any of these empty machines, or "" if they could.
