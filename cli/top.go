@@ -28,6 +28,9 @@ the peak of the last hour. JOB may be a pattern, such as 'web/prod/*'. A termina
 refreshed until you press Ctrl-C. Disk is shown where the agents measure it, with the
 isolator disk/du or disk/xfs. Agents that respond slowly are measured less often.
 
+The peak of memory includes a spike between two measurements if that spike is the highest
+since a service's task started. The advice of --wasted counts the spikes of runs too.
+
 With --wasted, it lists the jobs that request much more than they use: the resources line to
 write in the job file, what that would free, and how much data the advice rests on. Services
 are judged by the last 7 days, and other jobs by the last 30.`,

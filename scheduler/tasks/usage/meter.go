@@ -205,6 +205,7 @@ func (m *Meter) measure(ctx context.Context, a *Agent) {
 		// With cgroups, agents report only anonymous memory.
 		c.Statistics.Memory += float64(t.SharedMemory) * 1024
 		m.add(task, reused, c.Statistics, now, time.UnixMilli(t.LaunchedAt))
+		m.addReportedPeak(t, now)
 		if m.OnMeasurement != nil {
 			m.OnMeasurement(Measurement{
 				Task: task, CPUSeconds: c.Statistics.User + c.Statistics.System, Reused: reused,
@@ -257,6 +258,22 @@ func (m *Meter) add(task string, reused bool, stats *statistics, now, launched t
 		use.Disk = float32(*stats.Disk)
 	}
 	s.add(now, use)
+}
+
+// addReportedPeak adds the peak of memory that a task's executor has reported, which measurements mostly miss. It
+// covers the task's whole life, so it belongs to the last hour only if it has risen, or if the task is that young.
+func (m *Meter) addReportedPeak(t *record.Task, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.tasks[t.Id]
+	isOld := now.Sub(time.UnixMilli(t.LaunchedAt)) > Points*Width
+	switch {
+	case s.at == 0 && isOld:
+		s.reportedPeak = t.PeakMemory
+	case s.at != 0 && t.PeakMemory > s.reportedPeak:
+		s.reportedPeak = t.PeakMemory
+		s.memory.raiseTo(s.last, float32(t.PeakMemory)*1024)
+	}
 }
 
 // Measured returns the number of tasks with measurements.

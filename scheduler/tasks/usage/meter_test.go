@@ -28,6 +28,7 @@ type cluster struct {
 	begun    time.Time
 	memory   float64
 	shared   float64
+	peak     float64             // as executors report it
 	tasks    map[string][]string // by host
 	later    map[string]string   // current tasks of executors that have run others
 	down     map[string]bool
@@ -92,7 +93,8 @@ func (c *cluster) meter() *usage.Meter {
 			for _, tasks := range c.tasks {
 				if slices.Contains(tasks, task) && c.later[task] == "" ||
 					slices.Contains(slices.Collect(maps.Values(c.later)), task) {
-					return &record.Task{Id: task, LaunchedAt: c.begun.UnixMilli(), SharedMemory: uint32(c.shared / 1024)}
+					return &record.Task{Id: task, LaunchedAt: c.begun.UnixMilli(), SharedMemory: uint32(c.shared / 1024),
+						PeakMemory: uint32(c.peak / 1024)}
 				}
 			}
 			return nil
@@ -180,6 +182,30 @@ func TestMeter_NowAndLastHour(t *testing.T) {
 }
 
 // The CPU usage of an executor's first task does not count for the next one.
+func TestMeter_PeakIncludesSpikesBetweenMeasurements(t *testing.T) {
+	t.Parallel()
+	c := &cluster{memory: 61 * mib, peak: 124 * mib, leads: true, tasks: map[string][]string{"a": {"one"}}}
+	withMeter(t, c, func(m *usage.Meter) {
+		peakAfter := func(m *usage.Meter, d time.Duration) float32 {
+			time.Sleep(d)
+			synctest.Wait()
+			hour := m.Hour("one")
+			return hour.Peak().Memory / mib
+		}
+		require.EqualValues(t, 124, peakAfter(m, time.Minute))
+		require.EqualValues(t, 61*mib, now(t, m, "one").Memory)
+		require.EqualValues(t, 61, peakAfter(m, 2*time.Hour), "the spike was not in the last hour")
+
+		c.set(func() { c.leads = false })
+		require.Zero(t, peakAfter(m, time.Minute))
+		c.set(func() { c.leads = true })
+		require.EqualValues(t, 61, peakAfter(m, 2*time.Minute), "nor does a new leader think so")
+
+		c.set(func() { c.peak = 200 * mib })
+		require.EqualValues(t, 200, peakAfter(m, time.Minute))
+	})
+}
+
 func TestMeter_LaterTaskOfAnExecutor(t *testing.T) {
 	c := &cluster{
 		leads:  true,

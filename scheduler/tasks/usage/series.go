@@ -64,6 +64,7 @@ type series struct {
 	disk         *peaks // nil unless the agent measures it, which takes an isolator
 	at           int64  // time of latest, Unix ms; 0 before the first
 	last         int64  // number of the newest period
+	reportedPeak uint32 // the last record.Task.PeakMemory that was seen
 
 	// The agent's CPU time counter and clock at the last measurement.
 	seconds, clock float64
