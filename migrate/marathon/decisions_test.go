@@ -78,6 +78,24 @@ func TestScheduleOfARunningSchedulerNeedsADecision(t *testing.T) {
 	}
 }
 
+func TestDockerParameter_DisablesTheNetwork(t *testing.T) {
+	t.Parallel()
+	for _, network := range []string{
+		`"network": "HOST"`, `"network": "BRIDGE", "portMappings": [{"containerPort": 80, "hostPort": 8080}]`,
+	} {
+		jobs, err := tryImport(`{"id": "a", "cmd": "x", "container": {"docker": {"image": "a", ` + network + `,
+			"parameters": [{"key": "network", "value": "none"}]}}}`)
+		require.NoError(t, err)
+		spec := jobs[0].Spec
+		assert.EqualValues(t, "none", spec.Network)
+		assert.Empty(t, spec.Ports)
+		assert.Empty(t, spec.Validate())
+		for _, n := range jobs[0].Notes {
+			assert.NotEqual(t, migrate.Missing, n.Urgency, n)
+		}
+	}
+}
+
 func TestNotes_GiveAdviceThatWorks(t *testing.T) {
 	t.Parallel()
 	for want, fields := range map[string]string{

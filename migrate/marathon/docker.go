@@ -29,6 +29,14 @@ func (b *builder) addDockerOptions(docker value) {
 	run.Finish()
 }
 
+// disablesNetwork reports whether Docker's parameters have network=none, which overrides the mode of the network.
+func disablesNetwork(parameters value) bool {
+	return slices.ContainsFunc(parameters.items(), func(p value) bool {
+		isNetwork := migrate.DockerOptionName(p.get("key").text()) == "network"
+		return isNetwork && p.get("value").text() == string(api.NetworkNone)
+	})
+}
+
 func (b *builder) requirePrivilege(from value, privilege string) {
 	b.note(migrate.Decide, from, "an operator must add `%s=%s` to `images.privileges`",
 		api.JobKey(b.Spec.Job).Team(), privilege)
@@ -45,6 +53,8 @@ func (b *builder) addDockerOption(run *migrate.DockerRun, from value) {
 	case key == "label":
 		b.addLabel(name, rest, from)
 		b.note(migrate.Changed, from, migrate.LabelDetail)
+	case key == "network" && text == string(api.NetworkNone):
+		s.Network, s.NetworkName = api.NetworkNone, ""
 	case key == "network" && api.CheckNetworkName(text) == nil && b.Spec.Network == api.NetworkBridge:
 		b.JoinNetwork(from.path, text)
 	case key == "volume":

@@ -115,6 +115,9 @@ func (b *builder) setNetwork(mode string, from value, names ...value) {
 // addAppPorts follows Marathon's AppNormalization.
 func (b *builder) addAppPorts(app value) {
 	mode, from := appMode(app)
+	if parameters := app.get("container.docker.parameters"); b.isDocker() && disablesNetwork(parameters) {
+		mode, from = modeNone, parameters
+	}
 	b.setNetwork(mode, from, append(networkNames(app.get("networks")), app.get("ipAddress.networkName"))...)
 	definitions := app.get("portDefinitions").or(app.get("ports"))
 	mappings := app.get("container.portMappings").or(app.get("container.docker.portMappings"))
