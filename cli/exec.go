@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"unicode/utf8"
@@ -27,7 +28,8 @@ func execCommand(a *app) *cobra.Command {
 		Args:  cobra.MinimumNArgs(1),
 		Long: `Runs a command beside the processes of a running task: as the same user, in the same
 directory and with the same environment. It counts towards the task's limits. Without a
-command, it runs sh. The job's name is enough if it has only one running task.
+command, it runs sh. The job's name is enough if it has only one running task. During a
+deploy, an instance can have two tasks: exec then uses the one that is ready, and names both.
 
 On a terminal, the command has one too, and Ctrl-C goes to the command. In scripts and
 pipes, it gets stdin, stdout and stderr as they are. The exit status is the command's.
@@ -44,7 +46,7 @@ needs the role operator and a --reason.`,
 			if err != nil {
 				return err
 			}
-			task, err := runningTask(cmd.Context(), c, t)
+			task, err := runningTask(cmd.Context(), a.output, c, t)
 			if err != nil {
 				return err
 			}
@@ -156,7 +158,7 @@ func watchTerminalSize(terminal *os.File) (sizes chan api.TerminalSize, stop fun
 }
 
 // runningTask resolves a target to a task ID. If that task is not running, the scheduler reports the reason.
-func runningTask(ctx context.Context, c *client.Client, t target) (string, error) {
+func runningTask(ctx context.Context, o *output, c *client.Client, t target) (string, error) {
 	if t.task != "" {
 		return t.task, nil
 	}
@@ -179,8 +181,10 @@ func runningTask(ctx context.Context, c *client.Client, t target) (string, error
 		return t.State != "running" || instance && (t.Instance == nil || *t.Instance != n)
 	})
 	switch {
-	case len(tasks) == 1 || len(tasks) > 1 && instance: // during a replacement, use the newer task
-		return tasks[len(tasks)-1].ID, nil
+	case len(tasks) == 1:
+		return tasks[0].ID, nil
+	case len(tasks) > 1 && instance:
+		return chooseServingTask(o, tasks), nil
 	case instance:
 		task, err := instanceTask(ctx, c, t, true)
 		if err != nil {
@@ -191,4 +195,31 @@ func runningTask(ctx context.Context, c *client.Client, t target) (string, error
 	return "", wholeJobError(ctx, c, t.job,
 		"name one of its instances, JOB/0, or a task; `perigee task list JOB` lists them",
 		"name one of its runs, or a task; `perigee run list JOB` lists them")
+}
+
+// chooseServingTask returns the ID of the newest ready task of an instance that is being replaced, or else of its newest
+// task. It warns of the choice. tasks are sorted oldest first.
+func chooseServingTask(o *output, tasks []api.Task) string {
+	chosen := tasks[len(tasks)-1]
+	for _, t := range tasks {
+		if t.Ready {
+			chosen = t
+		}
+	}
+	describe := func(t api.Task) string {
+		readiness := "not ready"
+		if t.Ready {
+			readiness = "ready"
+		}
+		return fmt.Sprintf("%s (deploy %d, %s)", t.ID, t.Deploy, readiness)
+	}
+	var others []string
+	for _, t := range tasks {
+		if t.ID != chosen.ID {
+			others = append(others, describe(t))
+		}
+	}
+	o.warn(fmt.Sprintf("%s has %d running tasks; using %s. To use %s, pass its ID instead",
+		targetName(&chosen), len(tasks), describe(chosen), strings.Join(others, " or ")))
+	return chosen.ID
 }

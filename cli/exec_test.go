@@ -37,3 +37,15 @@ func TestVolumeExec_SaysThatItWaitsInAPipeline(t *testing.T) {
 		Streams{In: strings.NewReader(""), Out: io.Discard, Err: p.slave})
 	p.await("Waiting up to 2 minutes")
 }
+
+func TestExec_UsesTheReadyTaskDuringADeploy(t *testing.T) {
+	t.Parallel()
+	const job = "web/devel/shop"
+	r := newFakeAPI(t, map[string]any{"GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{Items: []api.Task{
+		{ID: "t-old", Job: job, Instance: new(0), Deploy: 1, State: "running", Ready: true},
+		{ID: "t-new", Job: job, Instance: new(0), Deploy: 2, State: "running"},
+	}}})
+	_, _, errs := r.run("exec", job+"/0", "--", "true")
+	require.Contains(t, errs, "using t-old (deploy 1, ready). To use t-new (deploy 2, not ready), pass its ID")
+	require.Contains(t, r.requests[len(r.requests)-1], "/tasks/t-old/")
+}

@@ -247,8 +247,18 @@ func secretRemoveCommand(a *app) *cobra.Command {
 func secretResealCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "reseal", Short: "Encrypt all secrets with the first key of the file", Args: cobra.NoArgs,
-		Long: "Encrypts all stored secrets with the first key in the file of secrets.key. After that, the other\n" +
-			"keys are only needed for older backups, and until tasks with secrets have restarted.",
+		Long: `For example, to replace the key that encrypts stored secrets:
+
+  1. Add a new key:  perigee secret key /etc/perigee/secrets.key --add
+  2. Copy the key file to every scheduler, and to your safe place.
+  3. Encrypt the stored secrets with the new key:  perigee secret reseal
+  4. Wait until all tasks that use secrets have restarted, and for at least the
+     scheduler setting identity.ttl.
+  5. Remove the old key's line from the key file on every scheduler.
+
+The key file is the one that the scheduler setting secrets.key names. reseal uses the
+first key in that file, which is the newest. A backup from before step 3 still needs the
+old key, so keep a copy of the old key for as long as you keep such backups.`,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			done, err := c.ResealSecrets(cmd.Context(), client.WriteOptions{})
 			if err != nil {

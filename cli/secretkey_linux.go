@@ -19,11 +19,10 @@ func secretKeyCommand(a *app) *cobra.Command {
 		Use: "key FILE", Short: "Make the key that encrypts stored secrets", Args: cobra.ExactArgs(1),
 		Long: `Makes a file with the key that encrypts stored secrets, for secrets.key in the configuration of the
 schedulers. ` + keyWarning + `
-To change the key, put a new one before the old with --add, copy the file to every scheduler, and
-run ` + "`perigee secret reseal`" + `. Remove the old line when all tasks with secrets have
-restarted.`,
+To replace the key, add a new key with --add, and copy the file to every scheduler. Only then
+run ` + "`perigee secret reseal`" + `, whose help lists all steps.`,
 		Example: "  perigee secret key /etc/perigee/secrets.key\n" +
-			"  perigee secret key /etc/perigee/secrets.key --add && perigee secret reseal",
+			"  perigee secret key /etc/perigee/secrets.key --add",
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := args[0]
 			if _, err := os.Stat(path); err == nil && !add {

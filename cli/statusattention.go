@@ -103,7 +103,7 @@ func detailsCommand(kind api.Kind, a api.Attention) string {
 	case a.Reason == api.AttentionTeardownFailed, a.Reason == api.AttentionRunFailed && kind == api.KindWorkflow:
 		return "workflow show " + a.Job + "/" + a.Run
 	case a.Reason == api.AttentionRunFailed:
-		return "logs " + a.Job + "/" + a.Run + " --stderr"
+		return "logs " + a.Job + "/" + a.Run
 	case a.Reason == api.AttentionRunMissed, a.Reason == api.AttentionRunLate:
 		return "run list " + a.Job
 	}

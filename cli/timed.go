@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +42,7 @@ func skipHealthCommand(a *app) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		Long: `Ignores the health checks of a service for a time. Running instances count as ready, and a
 failing check restarts none. Tasks keep checking, and the results apply again afterwards.
---off ends this early.`,
+The checks of sidecars still apply. --off ends this early.`,
 		Example: "  perigee skip-health web/prod/checkout --for 30m\n" +
 			"  perigee skip-health web/prod/checkout --off",
 		ValidArgsFunction: completeJobs(a, api.KindService),
@@ -61,6 +63,9 @@ failing check restarts none. Tasks keep checking, and the results apply again af
 				return err
 			}
 			message := "The health checks of " + args[0] + " are ignored" + untilSuffix(a.output, duration) + "."
+			if hasSidecarChecks(cmd.Context(), c, args[0]) {
+				a.warn("the health checks of sidecars still apply")
+			}
 			return printWritten(a.output, w, message, message)
 		}),
 	}
@@ -69,4 +74,13 @@ failing check restarts none. Tasks keep checking, and the results apply again af
 	c.MarkFlagsMutuallyExclusive("for", "off")
 	c.MarkFlagsOneRequired("for", "off")
 	return c
+}
+
+// hasSidecarChecks reports whether a sidecar of a job has a health check. It is false if the job cannot be read.
+func hasSidecarChecks(ctx context.Context, c *client.Client, job string) bool {
+	j, err := c.Job(ctx, job)
+	if err != nil || j.Spec == nil {
+		return false
+	}
+	return slices.ContainsFunc(j.Spec.Sidecars, func(s api.Sidecar) bool { return s.Health != nil })
 }

@@ -28,7 +28,29 @@ func workflowCommand(a *app) *cobra.Command {
 	c.AddCommand(renamed("grid JOB", workflowRunsCommand(a)), workflowRemoveCommand(a),
 		workflowShowCommand(a), runCommand(a), workflowRerunCommand(a),
 		workflowMarkCommand(a), backfillCommand(a),
-		workflowItemsCommand(a), gapsCommand(a), workflowCancelCommand(a), pauseCommand(a), resumeCommand(a))
+		workflowItemsCommand(a), gapsCommand(a), workflowCancelCommand(a), workflowPauseCommand(a), workflowResumeCommand(a))
+	return c
+}
+
+func workflowPauseCommand(a *app) *cobra.Command {
+	c := pauseCommand(a)
+	c.Short, c.ValidArgsFunction = "Start no more runs or tasks of a workflow", completeJobs(a, api.KindWorkflow)
+	c.Long = `For example, you pause a workflow while its task extract is running. extract runs to its end,
+but the next task waits until 'perigee workflow resume'.
+
+While a workflow is paused, no run begins, no task starts, and no failed task is retried.
+Timeouts keep counting. Teardowns wait too, unless their run is cancelled or has timed out.
+The job field schedule.missed says which of the missed intervals run after the pause.` + bulkHelp
+	c.Example = "  perigee workflow pause growth/prod/report --reason 'warehouse is being moved' --for 2h"
+	return c
+}
+
+func workflowResumeCommand(a *app) *cobra.Command {
+	c := resumeCommand(a)
+	c.Short, c.ValidArgsFunction = "Resume a paused workflow", completeJobs(a, api.KindWorkflow)
+	c.Long = `Resumes a paused workflow: its waiting tasks start, and new runs can begin. The job field
+schedule.missed says which of the intervals that were due during the pause still run.` + bulkHelp
+	c.Example = "  perigee workflow resume growth/prod/report"
 	return c
 }
 

@@ -28,15 +28,22 @@ func workflowRerunCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rerun JOB/RUN…|JOB --from DATE", Short: "Repeat runs from where they failed, or from a task",
 		Args: cobra.MinimumNArgs(1),
-		Long: `Starts a new run for each run, with the newest definition. It repeats the tasks and items that did not
-succeed, and the tasks downstream of them, such as a teardown. Branch decisions are kept. With --task,
-a task runs again with everything downstream of it. A run that has a rerun already stands for that rerun.
+		Long: `For example, a workflow has the tasks extract, load and report, and load has failed. A rerun
+keeps the result of extract, and runs load and report again. The rerun is a new run, and uses the
+workflow's newest definition.
 
-If a repeated task needs a task that a teardown has undone, both run again. If --task names only
-teardowns, nothing else runs.
+A rerun repeats the tasks and items that did not succeed, and all tasks downstream of those
+tasks, such as a teardown. Branch decisions are kept. To repeat a task that has succeeded, name
+the task with --task: the tasks downstream of that task run again too.
 
---from (or --since) and --to choose runs by the start of their interval: those that did not succeed,
-or with --all, all.`,
+If the run that you name was rerun before, the command continues from the latest rerun.
+
+To rerun many runs, name the workflow without a run, and give a range with --from (or --since) and
+--to. The command reruns each run that did not succeed and whose interval starts in the range.
+With --all, the command also reruns the runs that succeeded.
+
+A teardown removes what a setup task has created. If a repeated task needs what a teardown has
+removed, the setup task runs again first. If --task names only teardowns, only those teardowns run.`,
 		Example: `  perigee workflow rerun growth/prod/report/2026-01-04 --wait
   perigee workflow rerun growth/prod/report --from 2026-01-01 --task load --all --plan`,
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
