@@ -85,8 +85,12 @@ func (d *fleetDeploy) printSummary(r fleetReport) {
 		var reasons []string
 		for i, f := range r.Files {
 			if f.State == state && f.Reason != "" {
-				causes = append(causes, jobText{d.files[i].name(), incidentals().ReplaceAllString(f.Reason, "")})
-				reasons = append(reasons, f.Reason)
+				cause, reason := incidentals().ReplaceAllString(f.Reason, ""), f.Reason
+				if failure := diagnosedFailure(d.files[i].err); failure != nil && d.terminal {
+					cause, reason = failure.diagnosis.Cause, failure.summary()
+				}
+				causes = append(causes, jobText{d.files[i].name(), cause})
+				reasons = append(reasons, reason)
 			}
 		}
 		for _, shared := range shareTexts(causes) {

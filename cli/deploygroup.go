@@ -55,7 +55,7 @@ a group. --watch follows it until it ends, with the exit status of ` + "`perigee
 			}
 			return a.show(g, func() {
 				printGroup(a.output, g)
-				a.printLines(groupFailureLog(cmd.Context(), c, g))
+				a.printLines(failedTaskLogs(cmd.Context(), c, failedMembers(cmd.Context(), c, g)))
 			})
 		}),
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -62,19 +63,41 @@ func (w *groupWatch) await(ctx context.Context, timeout time.Duration) error {
 	if err := o.show(end, nil); err != nil {
 		return err
 	}
-	text := fmt.Sprintf("group %s %s%s", end.ID, outcomePhrase(string(end.State)), prefixed(": ", end.Reason))
-	text += undeployedSuffix(end)
-	if !w.failureLogShown {
-		text += prefixed("\n", strings.Join(groupFailureLog(ctx, c, end), "\n"))
-	}
-	return &exitError{
-		code: exitCodeForDeploy(end.State),
-		err:  errors.New(text + fmt.Sprintf("\n`perigee deploy-group show %s` shows more", end.ID)),
-	}
+	return groupError(ctx, c, end, w.failureLogShown)
 }
 
-// groupFailureLog returns the output of the tasks that have failed deploys of a group.
-func groupFailureLog(ctx context.Context, c *client.Client, g *api.DeployGroup) (lines []string) {
+// groupError returns the error for a group that has not succeeded.
+func groupError(ctx context.Context, c *client.Client, g *api.DeployGroup, logShown bool) error {
+	failed := failedMembers(ctx, c, g)
+	var log []string
+	if !logShown {
+		log = failedTaskLogs(ctx, c, failed)
+	}
+	outcome := g.ID + " " + outcomePhrase(string(g.State))
+	more := fmt.Sprintf("`perigee deploy-group show %s` shows more", g.ID)
+	text := "group " + outcome + prefixed(": ", g.Reason) + undeployedSuffix(g) +
+		prefixed("\n", strings.Join(log, "\n")) + "\n" + more
+	err := &exitError{code: exitCodeForDeploy(g.State), err: errors.New(text)}
+	diagnosed := slices.DeleteFunc(failed, func(d *api.Deploy) bool { return d.Diagnosis.Cause == "" })
+	// Otherwise the group's reason says more, such as which jobs are left on the new version.
+	if len(diagnosed) == 1 && g.State == api.DeployRolledBack {
+		d, undeployed := diagnosed[0], strings.ReplaceAll(undeployedSuffix(g), "\n", "; ")
+		err.failure = newDeployFailure(d.Diagnosis,
+			fmt.Sprintf("Group %s because of %s%s; %s.", outcome, d.Job, undeployed, more), log)
+	}
+	return err
+}
+
+// failedTaskLogs returns the output of the tasks that have failed deploys.
+func failedTaskLogs(ctx context.Context, c *client.Client, deploys []*api.Deploy) (lines []string) {
+	for _, d := range deploys {
+		lines = append(lines, failedTaskLog(ctx, c, d)...)
+	}
+	return lines
+}
+
+// failedMembers returns the deploys of a group that have failed or were rolled back.
+func failedMembers(ctx context.Context, c *client.Client, g *api.DeployGroup) (deploys []*api.Deploy) {
 	for _, m := range g.Members {
 		if m.State != api.DeployRolledBack && m.State != api.DeployFailed {
 			continue
@@ -83,9 +106,9 @@ func groupFailureLog(ctx context.Context, c *client.Client, g *api.DeployGroup) 
 		if err != nil { // undoing a group removes the jobs that it created
 			d = &api.Deploy{Job: m.Job, Number: m.Deploy, Reason: g.Reason, CreatedAt: g.CreatedAt, EndedAt: g.EndedAt}
 		}
-		lines = append(lines, failedTaskLog(ctx, c, d)...)
+		deploys = append(deploys, d)
 	}
-	return lines
+	return deploys
 }
 
 func (w *groupWatch) run(ctx context.Context) error {

@@ -16,8 +16,9 @@ import (
 // someone who reads them later. It prints nothing itself.
 type deployLog struct {
 	*output
-	spec *api.Spec // nil if unknown
-	last *api.Deploy
+	spec  *api.Spec // nil if unknown
+	last  *api.Deploy
+	shown *shownErrors // nil unless the output is a terminal
 	// waitKind is the deploy's wait reason with the digits removed, so that changing counts do not matter. waitStart is
 	// when that wait started, and waitReported whether it has been reported.
 	waitKind     string
@@ -108,7 +109,10 @@ func (l *deployLog) phaseLines(d *api.Deploy, before *api.Rollout) []progressLin
 	if cur.Back != 0 {
 		to = fmt.Sprintf("rolling back to deploy %d", cur.Back)
 	}
-	return []progressLine{{to + prefixed(": ", cur.Cause), true}}
+	if !l.terminal || d.Diagnosis.Cause == "" { // otherwise the outcome begins with the cause
+		to += prefixed(": ", cur.Cause)
+	}
+	return []progressLine{{to, true}}
 }
 
 // failureLines reports instances whose failure count has grown.
@@ -135,7 +139,7 @@ func (l *deployLog) failureLines(d, prev *api.Deploy) []progressLine {
 				line += " (none tolerated)"
 			}
 		}
-		lines = append(lines, progressLine{line + prefixed(": ", p.Message), true})
+		lines = append(lines, progressLine{line + prefixed(": ", l.shown.once(p.Message)), true})
 	}
 	return lines
 }

@@ -242,10 +242,9 @@ func formatSignature(s api.Signature) string {
 	return text + prefixed(", ", s.Note)
 }
 
-// printLatestDeploy prints a job's latest deploy. current is the same deploy with its spec while it is in
+// printLatestDeploy prints d, the latest deploy of a job. current is the same deploy with its spec while it is in
 // progress, or else nil.
-func printLatestDeploy(o *output, j *api.Job, current *api.Deploy) {
-	d := j.LatestDeploy
+func printLatestDeploy(o *output, j *api.Job, d, current *api.Deploy) {
 	if d == nil {
 		return
 	}

@@ -41,6 +41,9 @@ func newDeployWatch(o *output, c *client.Client, d *api.Deploy, above ...string)
 		screen: newScreen(o),
 		silent: o.isJSON(),
 	}
+	if o.terminal {
+		w.log.shown = new(shownErrors)
+	}
 	job, number := d.Job, d.Number
 	w.follow = func(ctx context.Context) iter.Seq2[*api.Deploy, error] { return c.FollowDeploy(ctx, job, number) }
 	w.failureLog = func(ctx context.Context, d *api.Deploy) []string { return failedTaskLog(ctx, c, d) }

@@ -44,9 +44,10 @@ const (
 
 // exitError is an error with a specific exit status.
 type exitError struct {
-	code  int
-	err   error
-	quiet bool // the message was already printed
+	code    int
+	err     error
+	quiet   bool           // the message was already printed
+	failure *deployFailure // nil unless a deploy has failed, and the scheduler has diagnosed it
 }
 
 func (e *exitError) Error() string { return e.err.Error() }
@@ -142,11 +143,19 @@ func (a *app) reportError(err error) int {
 			return code
 		}
 	}
+	failure := diagnosedFailure(err)
+	if failure != nil && isTerminal(a.Err) {
+		failure.print(a.output)
+		return code
+	}
 	lines := strings.Split(strict.ShortenMessage(explainError(err)), "\n") // some errors quote a file
 	for i, line := range lines {
 		lines[i] = plain.Line(line)
 	}
 	fmt.Fprintln(a.Err, a.paint(red, "error:"), a.linkManual(strings.Join(lines, "\n")))
+	if failure != nil {
+		fmt.Fprintln(a.Err, strings.Join(diagnosisFields("", failure.diagnosis), "\n"))
+	}
 	if code == codeUsage && a.command != nil {
 		hint := "shows its usage"
 		if a.command.HasSubCommands() && !hasMark(a.command, verbMark) {

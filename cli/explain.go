@@ -235,7 +235,7 @@ func printExplanation(o *output, e *explanation) {
 	if j.Kind == api.KindService {
 		summary = ", " + summarizeTasks(*j)
 	}
-	printLine("%s %s%s.", o.paint(bold, j.Job), jobStatusPhrase(o, j.Status()), summary)
+	printLine("%s %s%s.", o.paint(bold, j.Job), jobConditionPhrase(o, j), summary)
 	printMesosAway(o, j)
 	printJobSources(o, e.Sources)
 	for _, c := range slices.Sorted(maps.Keys(e.Containerizers)) {

@@ -47,7 +47,7 @@ func jobsCommand(a *app) *cobra.Command {
 				if len(args) == 0 && f.Workflow == "" {
 					jobs = withoutTaskJobs(jobs)
 				}
-				printJobs(a.output, jobs)
+				a.printWrapped(func(o *output) { printJobs(o, jobs) })
 			})
 		}),
 	}
@@ -57,7 +57,8 @@ func jobsCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&kind, "kind", "", "only service, cron or batch jobs, or workflows: workflow")
 	c.Flags().StringVar(&f.Workflow, "workflow", "",
 		"the jobs for the tasks of this workflow, which are not listed otherwise")
-	c.Flags().StringVar(&f.Status, "state", "", "only jobs in this state: "+strings.Join(api.JobStatuses(), ", "))
+	c.Flags().StringVar(&f.Status, "state", "", "only jobs in this state: "+strings.Join(api.JobStatuses(), ", ")+
+		"; or with this health: "+strings.Join(problemHealths(), ", "))
 	c.Flags().BoolVar(&f.Attention, "attention", false,
 		"only jobs that need attention, such as after a failed run or deploy")
 	c.Flags().StringArrayVarP(&f.Labels, "label", "l", nil,
@@ -96,6 +97,12 @@ func namedJobs(ctx context.Context, c *client.Client, names []string, f client.J
 // listJobs returns all jobs that match. Any scheduler can serve the list, but only the leader knows why tasks are
 // pending, so listJobs requests that separately.
 func listJobs(ctx context.Context, c *client.Client, f client.JobFilter) ([]api.Job, error) {
+	if slices.Contains(problemHealths(), f.Status) {
+		health := api.JobHealth(f.Status)
+		f.Status, f.Attention = "", true
+		jobs, err := listJobs(ctx, c, f)
+		return slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Condition() != health }), err
+	}
 	jobs, err := allPages(func(cursor string) (*api.Page[api.Job], error) {
 		f.Cursor = cursor
 		return c.Jobs(ctx, f)
@@ -118,6 +125,16 @@ func listJobs(ctx context.Context, c *client.Client, f client.JobFilter) ([]api.
 		}
 	}
 	return jobs, nil
+}
+
+// problemHealths returns the words for a job's health that are not also a status.
+func problemHealths() (words []string) {
+	for _, h := range api.JobHealths() {
+		if !slices.Contains(api.JobStatuses(), string(h)) {
+			words = append(words, string(h))
+		}
+	}
+	return words
 }
 
 // allPages collects all pages of a list.
@@ -154,8 +171,22 @@ func fetchNewest[T any](n int, get func(limit int, cursor string) (*api.Page[T],
 	return items, nil
 }
 
+const noJobs = "No matching jobs. `perigee deploy FILE` creates one, and `perigee init` writes a file."
+
 func printJobs(o *output, jobs []api.Job) {
+	if len(jobs) == 0 {
+		o.println(noJobs)
+		return
+	}
+	jobTable(o, jobs).print()
+}
+
+// jobTable has a column HEALTH in place of STATE on a terminal. Scripts find the health at the end of the note.
+func jobTable(o *output, jobs []api.Job) *table {
 	header := []string{"JOB", "KIND", "STATE", "TASKS", "DEPLOY"}
+	if o.terminal {
+		header[2] = "HEALTH"
+	}
 	hasBuilds := slices.ContainsFunc(jobs, func(j api.Job) bool { return len(j.Builds) > 0 })
 	if hasBuilds {
 		header = append(header, "BUILD")
@@ -163,30 +194,27 @@ func printJobs(o *output, jobs []api.Job) {
 	if o.wide {
 		header = append(header, "CREATED", "CHANGED", "REVISION")
 	}
-	printList(o, jobs, "No matching jobs. `perigee deploy FILE` creates one, and `perigee init` writes a file.",
-		append(header, "NOTE"), func(j api.Job) []string {
-			row := []string{j.Job, string(j.Kind), o.state(j.Status()), summarizeTasks(j), formatLatestDeploy(o, j)}
-			if hasBuilds {
-				row = append(row, buildname.Summarize(j.Builds))
-			}
-			if o.wide {
-				row = append(row, o.ago(j.CreatedAt)+" ago", o.ago(j.UpdatedAt)+" ago", fmt.Sprint(j.Revision))
-			}
-			return append(row, jobNote(o, j))
-		})
+	t := o.table(append(header, noteColumn)...)
+	for _, j := range jobs {
+		row := []string{j.Job, string(j.Kind), o.health(o.jobCondition(&j)), summarizeTasks(j),
+			formatLatestDeploy(o, j)}
+		if hasBuilds {
+			row = append(row, buildname.Summarize(j.Builds))
+		}
+		if o.wide {
+			row = append(row, o.ago(j.CreatedAt)+" ago", o.ago(j.UpdatedAt)+" ago", fmt.Sprint(j.Revision))
+		}
+		t.add(append(row, joinNonEmpty("; ", jobNote(o, j), healthNote(o, j)))...)
+	}
+	return t
 }
 
-// jobStatusPhrase returns a verb phrase for the status of a job, such as "is running".
-func jobStatusPhrase(o *output, status string) string {
-	switch status {
-	case "succeeded", "failed":
-		return "has " + o.state(status)
-	case "missed":
-		return "has " + o.state(status) + " a run"
-	case "cancelled":
-		return "was " + o.state(status)
+// healthNote adds a job's health to a row that has its status.
+func healthNote(o *output, j api.Job) string {
+	if !o.hasOtherHealth(j) {
+		return ""
 	}
-	return "is " + o.state(status)
+	return "health: " + j.Condition().Label()
 }
 
 // summarizeTasks summarizes a job's tasks.
@@ -244,6 +272,8 @@ func formatLatestDeploy(o *output, j api.Job) string {
 // jobNote returns other important facts about a job, in a few words.
 func jobNote(o *output, j api.Job) string {
 	switch {
+	case o.terminal && !j.Paused && len(j.Attention) > 0:
+		return j.Attention[0].Headline()
 	case j.Paused:
 		if d := j.LatestDeploy; d != nil && awaitsResume(d) {
 			return joinNonEmpty("; ", j.PauseReason, fmt.Sprintf("deploy %d is %s", d.Number, d.Reason))

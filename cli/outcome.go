@@ -47,13 +47,15 @@ func reportDeployOutcome(
 	if isPausedOnFailure(end) {
 		return pausedDeployError(ctx, c, end)
 	}
-	text := fmt.Sprintf("deploy %d of %s %s%s", end.Number, end.Job, outcomePhrase(string(end.State)),
-		prefixed(": ", end.Reason))
+	var log []string
 	if !logShown && end.State != api.DeploySuperseded && end.State != api.DeployCancelled {
-		text += prefixed("\n", strings.Join(failedTaskLog(ctx, c, end), "\n"))
+		log = failedTaskLog(ctx, c, end)
 	}
+	outcome := fmt.Sprintf("%d of %s %s", end.Number, end.Job, outcomePhrase(string(end.State)))
+	text := "deploy " + outcome + prefixed(": ", end.Reason) + prefixed("\n", strings.Join(log, "\n"))
 	text += fmt.Sprintf("\n`perigee explain %s` shows the current state", end.Job)
-	return &exitError{code: exitCodeForDeploy(end.State), err: errors.New(text)}
+	return &exitError{code: exitCodeForDeploy(end.State), err: errors.New(text),
+		failure: newDeployFailure(end.Diagnosis, "Deploy "+outcome+".", log)}
 }
 
 // isPausedOnFailure reports whether a deploy has failed and waits for a user to decide how to continue.
@@ -63,11 +65,13 @@ func isPausedOnFailure(d *api.Deploy) bool {
 
 // pausedDeployError returns the error for a deploy that failed and is paused.
 func pausedDeployError(ctx context.Context, c *client.Client, d *api.Deploy) error {
-	text := fmt.Sprintf("deploy %d of %s has failed, and is paused: %s", d.Number, d.Job, d.Rollout.Failed)
-	text += prefixed("\n", strings.Join(failedTaskLog(ctx, c, d), "\n"))
+	outcome := fmt.Sprintf("%d of %s has failed, and is paused", d.Number, d.Job)
+	log := failedTaskLog(ctx, c, d)
 	view := &rolloutView{deploy: d}
-	text += fmt.Sprintf("\n`perigee resume %s --deploy` continues it%s", d.Job, view.cancelHint())
-	return &exitError{code: codeFailedPaused, err: errors.New(text)}
+	choices := fmt.Sprintf("`perigee resume %s --deploy` continues it%s", d.Job, view.cancelHint())
+	text := "deploy " + outcome + ": " + d.Rollout.Failed + prefixed("\n", strings.Join(log, "\n")) + "\n" + choices
+	return &exitError{code: codeFailedPaused, err: errors.New(text),
+		failure: newDeployFailure(d.Diagnosis, "Deploy "+outcome+": "+choices+".", log)}
 }
 
 // printDeployEnd prints the outcome of a deploy that ended in the state that the user wanted.

@@ -25,6 +25,7 @@ type output struct {
 	wide         bool   // show all columns of tables
 	terminal     bool   // Out is a terminal
 	color        bool
+	page         *page // set while text is being laid out
 	now          func() time.Time
 	apiURL       func() string  // address of the scheduler in use, for links to its manual; may be nil
 	onDisconnect func(error)    // called when a stream is lost, before it reconnects; may be nil
@@ -83,6 +84,9 @@ func (o *output) width() int {
 
 // size returns the size of the terminal, or a common size if it is unknown.
 func (o *output) size() (width, height int) {
+	if o.page != nil {
+		return o.page.width, o.page.height
+	}
 	if s, ok := o.Out.(*errWriter); ok {
 		if f, ok := s.w.(*os.File); ok {
 			if w, h, err := term.GetSize(int(f.Fd())); err == nil && w > 0 && h > 0 {
@@ -172,6 +176,7 @@ const (
 	red    textStyle = "31"
 	green  textStyle = "32"
 	yellow textStyle = "33"
+	cyan   textStyle = "36"
 	dim    textStyle = "2"
 	bold   textStyle = "1"
 )

@@ -3,11 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +24,11 @@ func statusCommand(a *app) *cobra.Command {
 	var by string
 	c := &cobra.Command{
 		Use: "status [JOB]", Aliases: []string{"describe"}, Short: "Show the status of the cluster or of one job",
+		Long: `Shows the problems first, each with its cause, its consequence and the next step.
+
+On a terminal, the output fits the window, so that the problems stay in sight. If there is
+too little room, problems are shortened to their causes, and lists are cut short: -o wide
+shows all problems, and all tasks of a job. Output to a pipe or a file is never shortened.`,
 		Args:              cobra.MaximumNArgs(1),
 		Example:           "  perigee status web/prod/checkout\n  perigee status --cluster --by zone",
 		ValidArgsFunction: completeJobs(a),
@@ -56,94 +60,6 @@ func statusCommand(a *app) *cobra.Command {
 		"show agents, resources, teams, deploys in progress and pending tasks, and no list of jobs")
 	c.Flags().StringVar(&by, "by", "", "like --cluster, with agents grouped by an attribute (default rack)")
 	return c
-}
-
-func showOverview(ctx context.Context, o *output, c *client.Client) error {
-	status := overview{API: c.Base()}
-	var err error
-	status.Jobs, err = listJobs(ctx, c, client.JobFilter{Limit: 1000})
-	if err != nil {
-		return err
-	}
-	agents := ""
-	var p *api.Problem
-	status.Agents, err = c.Agents(ctx)
-	if errors.As(err, &p) && p.Status == http.StatusServiceUnavailable {
-		agents = "agents unknown" // there is no leader to query
-	} else if err != nil {
-		return err
-	}
-	if err := c.Ready(ctx); err != nil {
-		status.NotReady = err.Error()
-	}
-	status.Held, err = c.HeldWork(ctx)
-	if isNotFound(err) {
-		status.Held = nil // an older scheduler
-	} else if err != nil {
-		return err
-	}
-	status.Quarantines, err = c.Quarantines(ctx)
-	if err != nil && !isNotFound(err) { // older schedulers have none
-		return err
-	}
-	summary, err := c.Summary(ctx, "")
-	if isNotFound(err) {
-		summary = new(api.Summary)
-	} else if err != nil {
-		return err
-	}
-	status.Attention, status.AttentionOmitted = summary.Attention, summary.AttentionOmitted
-	status.Impacts, status.ImpactCounts = summary.Impacts, summary.ImpactCounts
-	if s, err := c.Scheduler(ctx); err == nil { // otherwise the caller may not see schedulers
-		status.Firehose = s.Firehose
-	}
-	status.HistoryProblem = fetchHistoryProblem(ctx, c)
-	return o.show(status, func() {
-		printImpactCounts(o, summary.ImpactCounts)
-		ready := o.paint(green, "ready")
-		if status.NotReady != "" {
-			ready = o.paint(red, status.NotReady)
-		}
-		tasks, present := 0, 0
-		for _, g := range status.Agents {
-			tasks += g.Tasks
-			if !g.Gone {
-				present++
-			}
-		}
-		o.printf("%s  %s, %s\n",
-			status.API, ready,
-			cmp.Or(agents,
-				fmt.Sprintf("%s, %s on agents", english.Count(present, "agent"), english.Count(tasks, "task"))))
-		for _, h := range status.Held {
-			o.println(o.paint(yellow, fmt.Sprintf("no %s, held by %s: %s", h.Work.Named(), h.By, h.Reason)))
-		}
-		printQuarantines(o, status.Quarantines...)
-		if problem := firehoseProblem(o, status.Firehose); problem != "" {
-			o.println(o.paint(yellow, problem))
-		}
-		if status.HistoryProblem != "" {
-			o.println(o.paint(yellow, "the history is unavailable: "+status.HistoryProblem))
-		}
-		printImpacts(o, summary)
-		o.println()
-		printJobs(o, withoutTaskJobs(status.Jobs))
-	})
-}
-
-// historyStatusTimeout keeps a database that hangs from holding up the overview.
-const historyStatusTimeout = 2 * time.Second
-
-func fetchHistoryProblem(ctx context.Context, c *client.Client) string {
-	ctx, cancel := context.WithTimeout(ctx, historyStatusTimeout)
-	defer cancel()
-	switch state, err := c.History(ctx); {
-	case err == nil:
-		return state.Problem
-	case ctx.Err() != nil:
-		return "it did not respond in " + historyStatusTimeout.String()
-	}
-	return "" // there is none, or the caller may not see it
 }
 
 func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStatus, error) {
@@ -182,28 +98,6 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStat
 	return s, nil
 }
 
-// overview is the output of `status` without a job.
-type overview struct {
-	API string `json:"api"`
-	// NotReady is why the scheduler is not ready, or "".
-	NotReady string      `json:"not_ready,omitempty"`
-	Agents   []api.Agent `json:"agents"`
-	Jobs     []api.Job   `json:"jobs"`
-	// These four are those of api.Summary.
-	Impacts          []api.Impact      `json:"impacts,omitempty"`
-	ImpactCounts     []api.ImpactCount `json:"impact_counts,omitempty"`
-	Attention        []api.Attention   `json:"attention,omitempty"`
-	AttentionOmitted int               `json:"attention_omitted,omitempty"`
-	// Held has the work that is held in the whole cluster.
-	Held []api.HeldWork `json:"held,omitempty"`
-	// Quarantines lists the quarantined jobs, deploy groups and repositories.
-	Quarantines []api.Quarantine `json:"quarantines,omitempty"`
-	// Firehose is the delivery status of the event firehose.
-	Firehose *api.Firehose `json:"firehose,omitempty"`
-	// HistoryProblem is why the history cannot be read or written, or "".
-	HistoryProblem string `json:"history_problem,omitempty"`
-}
-
 // jobStatus is the output of `status JOB`.
 type jobStatus struct {
 	Job      *api.Job   `json:"job"`
@@ -231,10 +125,40 @@ func taskSortKey(t *api.Task) string {
 }
 
 func printStatus(o *output, s *jobStatus) {
-	s.abbreviateRepeatedError()
+	if !o.terminal {
+		s.abbreviateRepeatedError()
+		s.print(o, math.MaxInt, nil)
+		return
+	}
+	layOut := func(maxRows int) page {
+		return o.layOut(func(o *output) { s.print(o, maxRows, explainedErrors(s.Job)) })
+	}
+	_, maxRows := o.size()
+	if o.wide {
+		maxRows = math.MaxInt
+	}
+	for !o.wide && maxRows > 1 && !layOut(maxRows).fits() {
+		maxRows--
+	}
+	o.printLines(layOut(maxRows).lines)
+}
+
+// explainedErrors returns the errors that the problems of a job stand for.
+func explainedErrors(j *api.Job) *shownErrors {
+	shown := new(shownErrors)
+	for _, a := range j.Attention {
+		shown.add(a.Message)
+		shown.add(a.Headline())
+	}
+	return shown
+}
+
+// print prints at most maxRows rows of each list, and does not repeat the errors that were shown.
+func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 	j := s.Job
-	summary := []string{string(j.Kind), o.state(j.Status())}
-	if r := j.LastResult; r != nil && r.State == j.Status() {
+	condition := o.jobCondition(j)
+	summary := []string{string(j.Kind), o.health(condition)}
+	if r := j.LastResult; r != nil && r.State == string(condition) {
 		summary[1] += " " + o.ago(r.EndedAt) + " ago"
 	} else if r != nil {
 		summary = append(summary, fmt.Sprintf("last result: %s %s ago", o.state(r.State), o.ago(r.EndedAt)))
@@ -259,36 +183,65 @@ func printStatus(o *output, s *jobStatus) {
 		o.printf("paused%s; %s; `%s` resumes it\n", prefixed(": ", j.PauseReason), pauseEffect(j), resumeHint(j))
 	}
 	printTimedChanges(o, j)
-	printLatestDeploy(o, j, s.Deploy)
+	printLatestDeploy(o, j, withoutShownErrors(j.LatestDeploy, shown), withoutShownErrors(s.Deploy, shown))
 	if sch := j.Spec; sch != nil && sch.Schedule != nil {
 		o.printf("schedule %s (%s)%s; %s\n", sch.Schedule.Cron, sch.Schedule.Zone,
 			prefixed(": ", cron.Describe(sch.Schedule.Cron)), describeNextRun(o, j))
 	}
-	printLiveTasks(o, j, s.Tasks)
+	printLiveTasks(o, j, s.Tasks, maxRows, shown)
 	if len(j.Unconfirmed) > 0 {
 		o.println()
 		printUnconfirmed(o, j)
 	}
 	for _, p := range j.Pending {
-		o.println("\n" + pendingLine(p))
+		if !shown.has(p.Summary) {
+			o.println("\n" + pendingLine(p))
+		}
 	}
 	if len(s.Runs) > 0 {
 		o.println()
-		printRuns(o, s.Runs, "")
+		runs := slices.Clone(s.Runs[:min(len(s.Runs), maxRows)])
+		for i, r := range runs {
+			if r.State == "failed" {
+				runs[i].Reason = shown.once(r.Reason)
+			}
+		}
+		printRuns(o, runs, "")
 	}
 	if len(s.Failures) > 0 {
 		o.println("\nlast failures:")
-		for _, t := range s.Failures {
+		for _, t := range s.Failures[:min(len(s.Failures), maxRows)] {
 			o.printf("  %s ago  %s  %s %s: %s\n",
-				o.since(t.EndedAt), t.ID, targetName(&t), o.state(t.State), endReason(&t))
+				o.since(t.EndedAt), t.ID, targetName(&t), o.state(t.State), shown.once(endReason(&t)))
 		}
 	}
+}
+
+// withoutShownErrors returns a deploy with its cause in place of its reason, and without errors that were shown.
+func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
+	if d == nil || shown == nil {
+		return d
+	}
+	short := *d
+	if d.Rollout != nil && shown.has(d.Rollout.Waits) {
+		short.Rollout = new(*d.Rollout)
+		short.Rollout.Waits = ""
+	}
+	if awaitsResume(d) {
+		return &short
+	}
+	short.Reason = cmp.Or(d.Diagnosis.Cause, d.Reason)
+	if shown.has(short.Reason) {
+		short.Reason = ""
+	}
+	shown.add(d.Reason)
+	return &short
 }
 
 // minAbbreviatedError is the length from which `status` prints an error only once.
 const minAbbreviatedError = 40
 
-// abbreviateRepeatedError keeps the first mention of the newest failure's message, in the order of printStatus.
+// abbreviateRepeatedError keeps the first mention of the newest failure's message, in the order of print.
 // Problems, the deploy and each failed task all quote it.
 func (s *jobStatus) abbreviateRepeatedError() {
 	if len(s.Failures) == 0 || len(s.Failures[0].Message) < minAbbreviatedError {
@@ -313,14 +266,32 @@ func (s *jobStatus) abbreviateRepeatedError() {
 	}
 }
 
-func printLiveTasks(o *output, j *api.Job, tasks []api.Task) {
+// printLiveTasks lists at most maxRows tasks. If there are more, those with trouble come first.
+func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown *shownErrors) {
 	unconfirmed := unconfirmedNotes(j)
-	header := []string{"NAME", "TASK", "STATE", "ADDRESS", "SINCE", "NOTE"}
+	header := []string{"NAME", "TASK", "STATE", "ADDRESS", "SINCE", noteColumn}
 	if j.Kind == api.KindService {
 		header = slices.Insert(header, 3, "READY", "RESTARTS")
 	}
+	if o.terminal { // the job's name is in the first line
+		header[0] = "RUN"
+		if j.Kind == api.KindService {
+			header[0] = "INSTANCE"
+		}
+	}
+	omitted := max(len(tasks)-maxRows, 0)
+	if omitted > 0 {
+		isFine := func(t api.Task) bool { return t.Ready && unconfirmed[t.ID] == "" && processProblem(&t) == "" }
+		isTroubled := func(t api.Task) bool { return !isFine(t) }
+		troubled := slices.DeleteFunc(slices.Clone(tasks), isFine)
+		tasks = append(troubled, slices.DeleteFunc(slices.Clone(tasks), isTroubled)...)[:maxRows]
+	}
 	printSection(o, tasks, header, func(t api.Task) []string {
-		row := []string{targetName(&t), t.ID, o.state(t.Status())}
+		name := targetName(&t)
+		if o.terminal {
+			name = strings.TrimPrefix(name, j.Job+"/")
+		}
+		row := []string{name, t.ID, o.state(t.Status())}
 		if j.Kind == api.KindService {
 			ready := o.state(yesOrNo(t.Ready))
 			if t.Ready && unconfirmed[t.ID] != "" {
@@ -329,8 +300,26 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task) {
 			row = append(row, ready, fmt.Sprint(t.Restarts))
 		}
 		return append(row, taskAddresses(&t), o.ago(stateSince(&t)),
-			joinNonEmpty("; ", unconfirmed[t.ID], liveTaskNote(o, &t)))
+			joinNonEmpty("; ", unconfirmed[t.ID], liveTaskNoteOnce(o, &t, shown)))
 	})
+	if omitted > 0 {
+		o.printf("and %d more: `perigee task list %s`\n", omitted, j.Job)
+	}
+}
+
+// liveTaskNoteOnce is liveTaskNote without the errors that were shown.
+func liveTaskNoteOnce(o *output, t *api.Task, shown *shownErrors) string {
+	note := liveTaskNote(o, t)
+	quoted := []string{t.Message, t.Check, t.ReadyCheck}
+	for _, p := range t.Processes {
+		quoted = append(quoted, p.Message, p.Check)
+	}
+	for _, text := range quoted {
+		if before, ok := strings.CutSuffix(note, text); ok && text != "" {
+			return before + shown.once(text)
+		}
+	}
+	return note
 }
 
 // taskAddresses returns the host and port for each of a task's ports, with their names if there are several.

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -20,54 +21,54 @@ func printImpactCounts(o *output, counts []api.ImpactCount) {
 	}
 }
 
-func impactStyle(l api.ImpactLevel) textStyle {
-	if l.IsOutage() {
-		return red
-	}
-	return yellow
-}
+func impactStyle(l api.ImpactLevel) textStyle { return severityStyles[l.Health().Severity()] }
 
-// printImpacts lists what needs attention in the scheduler's order, each with its cause and the next command.
-func printImpacts(o *output, s *api.Summary) {
-	impacts, omitted := s.Impacts, -len(s.Impacts)
-	for _, c := range s.ImpactCounts {
-		omitted += c.Total
-	}
-	if len(impacts) == 0 { // an older scheduler has only the problems
-		omitted = s.AttentionOmitted
+// impactsOf returns the impacts of a summary, and how many more there are.
+func impactsOf(s *api.Summary) (impacts []api.Impact, omitted int) {
+	if len(s.Impacts) == 0 { // an older scheduler has only the problems
 		for _, a := range s.Attention {
 			impacts = append(impacts, api.Impact{Since: a.At, Cause: a})
 		}
+		return impacts, s.AttentionOmitted
 	}
+	for _, c := range s.ImpactCounts {
+		omitted += c.Total
+	}
+	return s.Impacts, omitted - len(s.Impacts)
+}
+
+// printImpacts lists what needs attention for scripts, in the scheduler's order, each with the next command.
+func printImpacts(o *output, s *api.Summary) {
+	impacts, omitted := impactsOf(s)
 	if len(impacts) == 0 {
 		return
 	}
 	t := o.table("NEEDS ATTENTION", "IMPACT", "SINCE", "CAUSE")
-	t.width = 0 // the end of a cause is often the error itself
 	for _, i := range impacts {
 		cause := i.Cause.Message
 		if i.More > 0 {
 			cause += " (and " + english.Count(i.More, "other problem") + ")"
 		}
-		t.add(i.Cause.Subject(), describeImpact(o, i), o.since(i.Since), cause)
+		t.add(i.Cause.Subject(), describeImpact(i), o.since(i.Since), cause)
 	}
 	lines := t.lines()
 	o.println("\n" + lines[0])
 	for n, i := range impacts {
 		o.println(lines[n+1])
 		o.println("  perigee " + detailsCommand(i.Kind, i.Cause))
+		o.printLines(diagnosisFields("  ", i.Cause.Diagnosis))
 	}
 	if omitted > 0 {
 		o.printf("and %d more: `perigee job list --attention` lists all jobs with problems\n", omitted)
 	}
 }
 
-func describeImpact(o *output, i api.Impact) string {
+func describeImpact(i api.Impact) string {
 	text := cmp.Or(i.Level.Label(), "-")
 	if i.Level.IsOutage() {
 		text += fmt.Sprintf(", %d/%d ready", i.Ready, i.Wanted)
 	}
-	return o.paint(impactStyle(i.Level), text)
+	return text
 }
 
 // printJobAttention prints the problems of a job, each with the command that shows its details.
@@ -75,10 +76,27 @@ func printJobAttention(o *output, j *api.Job) {
 	if j.Quarantine != nil {
 		printQuarantines(o, *j.Quarantine)
 	}
-	for _, a := range j.Attention {
-		if a.Reason != api.AttentionQuarantined {
-			o.printf("%s; see `perigee %s`\n", o.paint(red, a.Message), detailsCommand(j.Kind, a))
+	problems := slices.DeleteFunc(slices.Clone(j.Attention), func(a api.Attention) bool {
+		return a.Reason == api.AttentionQuarantined
+	})
+	if o.terminal {
+		for _, a := range api.MergeByCause(problems) {
+			o.println()
+			printDiagnosis(o, "", diagnosisOf(j.Kind, a))
 		}
+		if len(problems) > 0 {
+			o.println()
+		}
+		return
+	}
+	for _, a := range problems {
+		o.printf("%s; see `perigee %s`\n", a.Message, detailsCommand(j.Kind, a))
+	}
+	for _, a := range api.MergeByCause(problems) {
+		o.printLines(diagnosisFields("", a.Diagnosis))
+	}
+	if note := healthNote(o, *j); note != "" {
+		o.println(note)
 	}
 }
 

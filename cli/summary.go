@@ -28,7 +28,28 @@ func showClusterStatus(ctx context.Context, o *output, c *client.Client, by stri
 }
 
 func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
-	printImpactCounts(o, s.ImpactCounts)
+	if !o.terminal {
+		printImpactCounts(o, s.ImpactCounts)
+		printClusterTotals(o, s)
+		printImpacts(o, s)
+		printClusterTables(o, s, drains, nil)
+		return
+	}
+	// The tables are what --cluster asks for, and may be long. So the problems come last, where they stay in sight.
+	problems, shown := newProblemList(s), new(shownErrors)
+	layOutProblems := func() page { return o.layOut(problems.print) }
+	problems.fit(o, layOutProblems)
+	for _, i := range slices.Concat(problems.causes[:problems.shown]...) {
+		shown.add(i.Cause.Message)
+	}
+	o.printWrapped(func(o *output) {
+		printClusterTotals(o, s)
+		printClusterTables(o, s, drains, shown)
+	})
+	o.printLines(layOutProblems().lines)
+}
+
+func printClusterTotals(o *output, s *api.Summary) {
 	if s.Note != "" {
 		o.printf("%s; %s\n", english.Count(s.Agents.Total, "agent"), s.Note)
 	} else {
@@ -38,11 +59,18 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 	if states == nil { // an older scheduler
 		states = s.Jobs
 	}
-	o.println(jobsByState(states))
+	if o.terminal && s.Health != nil {
+		o.println(jobsByHealth(o, s.Health))
+	} else {
+		o.println(jobsByState(states))
+	}
 	if tasks := formatCounts(s.Tasks, false); tasks != "" {
 		o.println("tasks: " + tasks)
 	}
-	printImpacts(o, s)
+}
+
+// printClusterTables leaves out the reasons of pending tasks that are among the errors shown.
+func printClusterTables(o *output, s *api.Summary, drains map[string]drainCounts, shown *shownErrors) {
 	printSection(o, s.Places, []string{strings.ToUpper(s.By), "AGENTS", "CPUS", "FREE", "MEMORY", "FREE", "DISK",
 		"FREE", "NOTE"}, func(p api.Place) []string {
 		total, free := p.Resources.Total, p.Resources.Free
@@ -59,7 +87,7 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 	printSection(o, s.Deploys, []string{"JOB", "DEPLOY", "STATE", "BY", "BEGAN", "READY", "WAITING FOR"},
 		func(d api.Deploy) []string {
 			waits := ""
-			if d.Rollout != nil {
+			if d.Rollout != nil && !shown.has(d.Rollout.Waits) {
 				waits = d.Rollout.Waits
 			}
 			return []string{
@@ -71,6 +99,9 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 		o.printf("and %d more\n", more)
 	}
 	for _, w := range s.Waiting {
+		if shown.has(w.Summary) {
+			continue
+		}
 		jobs := w.Job
 		if w.Jobs > 1 {
 			jobs += " and " + english.Count(w.Jobs-1, "other job")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -30,13 +31,17 @@ func printList[T any](o *output, items []T, emptyMsg string, header []string, ro
 
 // table aligns its columns when it is printed.
 type table struct {
-	out   *output
-	rows  [][]string
-	width int // width of the terminal, to which the last column is cut
+	out       *output
+	rows      [][]string
+	hasHeader bool
+	width     int // width of the terminal, to which the last column is cut
 }
 
 func (o *output) table(header ...string) *table {
-	t := &table{out: o, width: o.width()}
+	t := &table{out: o, hasHeader: len(header) > 0}
+	if o.page == nil {
+		t.width = o.width()
+	}
 	for i, h := range header {
 		header[i] = o.paint(dim, h)
 	}
@@ -72,8 +77,10 @@ func visibleLen(s string) int { return utf8.RuneCountInString(ansiEscape().Repla
 // lines returns the table as lines of text.
 func (t *table) lines() []string { return strings.Split(strings.TrimSuffix(t.String(), "\n"), "\n") }
 
-func (t *table) String() string {
-	var widths []int
+// columnGap is the number of spaces between columns.
+const columnGap = 2
+
+func (t *table) columnWidths() (widths []int) {
 	for _, row := range t.rows {
 		for i, c := range row {
 			if i == len(widths) {
@@ -82,6 +89,14 @@ func (t *table) String() string {
 			widths[i] = max(widths[i], visibleLen(c))
 		}
 	}
+	return widths
+}
+
+func (t *table) String() string {
+	if t.out.page != nil && t.hasHeader {
+		return t.wrapped()
+	}
+	widths := t.columnWidths()
 	var b strings.Builder
 	for _, row := range t.rows {
 		offset := 0
@@ -90,12 +105,75 @@ func (t *table) String() string {
 				b.WriteString(truncate(c, t.lastColumnWidth(offset)))
 				break
 			}
-			b.WriteString(c + strings.Repeat(" ", widths[i]-visibleLen(c)+2))
-			offset += widths[i] + 2
+			b.WriteString(c + strings.Repeat(" ", widths[i]-visibleLen(c)+columnGap))
+			offset += widths[i] + columnGap
 		}
 		b.WriteByte('\n')
 	}
 	return b.String()
+}
+
+// wrapped returns the table for a page. A last cell that does not fit into its row goes below it. So do the cells of
+// other columns that do not fit, each with the name of its column.
+func (t *table) wrapped() string {
+	widths, header := t.columnWidths(), t.rows[0]
+	last := len(header) - 1
+	columns := min(t.columnsThatFit(), last)
+	var b strings.Builder
+	for n, row := range t.rows {
+		line := ""
+		for i, c := range row[:columns] {
+			line += c + strings.Repeat(" ", widths[i]-visibleLen(c)+columnGap)
+		}
+		hasRoom := columns == last && visibleLen(line+header[last]) <= t.out.page.width
+		if hasRoom && displayWidth(line+row[last]) <= t.out.page.width {
+			b.WriteString(line + row[last] + "\n")
+			continue
+		}
+		b.WriteString(strings.TrimRight(line, " ") + "\n")
+		var below []string
+		for i := columns; n > 0 && i <= last; i++ {
+			name := strings.ToLower(header[i]) + " "
+			if ansiEscape().ReplaceAllString(header[i], "") == noteColumn {
+				name = ""
+			}
+			if row[i] != "-" {
+				below = append(below, name+row[i])
+			}
+		}
+		if len(below) > 0 {
+			b.WriteString("  " + strings.Join(below, "; ") + "\n")
+		}
+	}
+	return b.String()
+}
+
+// noteColumn is the name of a last column with free text.
+const noteColumn = "NOTE"
+
+// columnsThatFit returns how many columns fit into the width of the page, and at least 1.
+func (t *table) columnsThatFit() int {
+	used := 0
+	for i, width := range t.columnWidths() {
+		if used += width; used > t.out.page.width {
+			return max(i, 1)
+		}
+		used += columnGap
+	}
+	return len(t.rows[0])
+}
+
+// dropToFit removes columns in the given order, until all but the last column fit into the width of the page.
+func (t *table) dropToFit(names ...string) {
+	for _, name := range names {
+		i := slices.Index(t.rows[0], t.out.paint(dim, name))
+		if i < 0 || t.columnsThatFit() >= len(t.rows[0])-1 {
+			continue
+		}
+		for n, row := range t.rows {
+			t.rows[n] = slices.Delete(row, i, i+1)
+		}
+	}
 }
 
 // lastColumnWidth returns the width available for the last column: the rest of the terminal's line, or of the

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/plain"
+)
+
+// deployFailure is the end of a failed deploy or deploy group, as a terminal shows it.
+type deployFailure struct {
+	diagnosis api.Diagnosis
+	outcome   string   // a sentence that names the deploy or group, and how it has ended
+	log       []string // see failedTaskLog
+}
+
+// newDeployFailure returns nil if there is no diagnosis, as with an older scheduler.
+func newDeployFailure(d api.Diagnosis, outcome string, log []string) *deployFailure {
+	if d.Cause == "" {
+		return nil
+	}
+	return &deployFailure{diagnosis: d, outcome: outcome, log: log}
+}
+
+// diagnosedFailure returns the failed deploy that an error is about, or nil. An error that adds to it is not one.
+func diagnosedFailure(err error) *deployFailure {
+	var exit *exitError
+	if !errors.As(err, &exit) || exit.Error() != err.Error() {
+		return nil
+	}
+	return exit.failure
+}
+
+// print prints the failure to Err. The task's output comes first, so that it does not scroll the cause away.
+func (f *deployFailure) print(o *output) {
+	for _, line := range f.log {
+		fmt.Fprintln(o.Err, plain.Line(line))
+	}
+	p := o.layOut(func(o *output) {
+		o.println()
+		printDiagnosis(o, o.paint(red, "error:")+" ", f.diagnosis)
+		o.println(plain.Line(f.outcome))
+	})
+	for _, line := range p.lines {
+		fmt.Fprintln(o.Err, line)
+	}
+}
+
+// summary returns the failure in a few lines, for a list of several.
+func (f *deployFailure) summary() string {
+	d := f.diagnosis
+	return joinNonEmpty("\n", d.Cause, f.outcome, d.NextStep, prefixed(commandPrompt, d.Command))
+}

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
+)
+
+// commandPrompt precedes a command to copy.
+const commandPrompt = "$ "
+
+// diagnosisOf returns the diagnosis of a problem. For an older scheduler, it has the message and a command.
+func diagnosisOf(kind api.Kind, a api.Attention) api.Diagnosis {
+	return cmp.Or(a.Diagnosis, api.Diagnosis{Cause: a.Message, Command: "perigee " + detailsCommand(kind, a)})
+}
+
+// printDiagnosis prints the cause after a prefix, and below it the consequence and the next step.
+func printDiagnosis(o *output, prefix string, d api.Diagnosis) {
+	o.println(prefix + o.paint(bold, plain.Line(d.Cause)))
+	if text := joinNonEmpty(" ", d.Consequence, d.NextStep); text != "" {
+		o.println("  " + plain.Line(text))
+	}
+	if d.Command != "" {
+		o.println("  " + commandPrompt + plain.Line(d.Command))
+	}
+}
+
+// diagnosisFields returns the lines that a diagnosis adds to the output for scripts.
+func diagnosisFields(indent string, d api.Diagnosis) (lines []string) {
+	for _, field := range [][2]string{
+		{"cause", d.Cause}, {"consequence", d.Consequence}, {"next step", d.NextStep}, {"command", d.Command},
+	} {
+		if name, text := field[0], field[1]; text != "" {
+			lines = append(lines, indent+name+": "+plain.Line(text))
+		}
+	}
+	return lines
+}
+
+// seeAbove replaces an error that was already shown.
+const seeAbove = "see above"
+
+// errorDetails matches what differs between repetitions of one error: run times, and the ports of instances.
+var errorDetails = lazyregexp.New(`after [\d.]+[\d.hmµns]*|[\d.]*:\d{4,5}\b`)
+
+// shownErrors remembers the errors that an output has explained or quoted. A nil value remembers none.
+type shownErrors struct{ texts []string }
+
+func (s *shownErrors) add(text string) {
+	if s != nil {
+		s.texts = append(s.texts, errorDetails().ReplaceAllString(text, "…"))
+	}
+}
+
+// has reports whether an error is a part of those that were shown. "status 1" is not a part of "status 137".
+func (s *shownErrors) has(text string) bool {
+	if s == nil || text == "" {
+		return false
+	}
+	text = errorDetails().ReplaceAllString(text, "…")
+	return slices.ContainsFunc(s.texts, func(shown string) bool {
+		return strings.HasSuffix(shown, text) || strings.Contains(shown, text+"; ")
+	})
+}
+
+// once returns an error the first time, and seeAbove later.
+func (s *shownErrors) once(text string) string {
+	if s.has(text) {
+		return seeAbove
+	}
+	s.add(text)
+	return text
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+)
+
+// maxSubjectsNamed is how many jobs with the same cause `status` names, unless the output is wide.
+const maxSubjectsNamed = 2
+
+// problemList is what needs attention in a cluster, as a terminal shows it: each cause once, in the scheduler's order.
+type problemList struct {
+	causes   []sharedCause
+	omitted  int // impacts that the scheduler has left out
+	shown    int // how many causes are printed
+	detailed int // how many of those have their consequence and next step
+}
+
+// sharedCause is the impacts that have the same level and cause.
+type sharedCause []api.Impact
+
+func newProblemList(s *api.Summary) *problemList {
+	impacts, omitted := impactsOf(s)
+	l := &problemList{omitted: omitted}
+	for _, impact := range impacts {
+		i := slices.IndexFunc(l.causes, func(c sharedCause) bool {
+			return c[0].Level == impact.Level && c[0].Cause.Headline() == impact.Cause.Headline()
+		})
+		if i < 0 {
+			l.causes = append(l.causes, sharedCause{impact})
+		} else {
+			l.causes[i] = append(l.causes[i], impact)
+		}
+	}
+	l.shown, l.detailed = len(l.causes), len(l.causes)
+	return l
+}
+
+// fit shortens the list until its page fits the terminal. A further cause is worth more than the details of one.
+func (l *problemList) fit(o *output, layOut func() page) {
+	if o.wide {
+		return
+	}
+	_, height := o.size()
+	l.shown = min(l.shown, height)
+	l.detailed = l.shown
+	for l.detailed > 0 && !layOut().fits() {
+		l.detailed--
+	}
+	for l.shown > 1 && !layOut().fits() {
+		l.shown--
+	}
+}
+
+// has reports whether the list shows a problem of a job.
+func (l *problemList) has(job string) bool {
+	return slices.ContainsFunc(slices.Concat(l.causes[:l.shown]...), func(i api.Impact) bool {
+		return i.Cause.Job == job
+	})
+}
+
+func (l *problemList) print(o *output) {
+	for n, c := range l.causes[:l.shown] {
+		if n <= l.detailed {
+			o.println()
+		}
+		if n < l.detailed {
+			c.printDetails(o)
+		} else {
+			o.printf("%s: %s\n", c.heading(o), o.paint(bold, c[0].Cause.Headline()))
+		}
+	}
+	switch hidden := len(slices.Concat(l.causes[l.shown:]...)); {
+	case l.omitted > 0:
+		o.printf("and %d more: `perigee job list --attention` lists all jobs with problems.\n", hidden+l.omitted)
+	case hidden > 0:
+		o.printf("and %d more: `perigee status -o wide` shows all problems.\n", hidden)
+	case l.detailed < l.shown:
+		o.println("`perigee status -o wide` shows all next steps.")
+	}
+}
+
+// heading returns the subjects and their health.
+func (c sharedCause) heading(o *output) string {
+	limit := maxSubjectsNamed
+	if o.wide {
+		limit = len(c)
+	}
+	subjects := english.ListFunc(c, limit, func(i api.Impact) string { return i.Cause.Subject() })
+	return joinNonEmpty("  ", subjects, o.health(c[0].Health()))
+}
+
+func (c sharedCause) printDetails(o *output) {
+	first, heading := c[0], c.heading(o)
+	if len(c) == 1 {
+		heading += impactFacts(o, first)
+	}
+	o.println(heading)
+	d := diagnosisOf(first.Kind, first.Cause)
+	if slices.ContainsFunc(c, func(i api.Impact) bool { return i.Cause.Diagnosis.Consequence != d.Consequence }) {
+		d.Consequence = "" // it holds for only some of them
+	}
+	printDiagnosis(o, "  ", d)
+}
+
+// impactFacts returns the ready instances, the age and the number of further causes, each after a comma.
+func impactFacts(o *output, i api.Impact) (text string) {
+	if i.Level.IsOutage() {
+		text += fmt.Sprintf(", %d/%d ready", i.Ready, i.Wanted)
+	}
+	text += prefixed(", for ", o.since(i.Since))
+	more := i.MoreCauses
+	if i.Cause.Diagnosis.Cause == "" { // an older scheduler
+		more = i.More
+	}
+	if more > 0 {
+		text += ", and " + english.Count(more, "other problem")
+	}
+	return text
+}
