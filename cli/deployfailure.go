@@ -11,16 +11,16 @@ import (
 // deployFailure is the end of a failed deploy or deploy group, as a terminal shows it.
 type deployFailure struct {
 	diagnosis api.Diagnosis
-	outcome   string   // a sentence that names the deploy or group, and how it has ended
+	note      string   // a sentence to add, or ""
 	log       []string // see failedTaskLog
 }
 
 // newDeployFailure returns nil if there is no diagnosis, as with an older scheduler.
-func newDeployFailure(d api.Diagnosis, outcome string, log []string) *deployFailure {
+func newDeployFailure(d api.Diagnosis, note string, log []string) *deployFailure {
 	if d.Cause == "" {
 		return nil
 	}
-	return &deployFailure{diagnosis: d, outcome: outcome, log: log}
+	return &deployFailure{diagnosis: d, note: note, log: log}
 }
 
 // diagnosedFailure returns the failed deploy that an error is about, or nil. An error that adds to it is not one.
@@ -40,7 +40,9 @@ func (f *deployFailure) print(o *output) {
 	p := o.layOut(func(o *output) {
 		o.println()
 		printDiagnosis(o, o.paint(red, "error:")+" ", f.diagnosis)
-		o.println(plain.Line(f.outcome))
+		if f.note != "" {
+			o.println(plain.Line(f.note))
+		}
 	})
 	for _, line := range p.lines {
 		fmt.Fprintln(o.Err, line)
@@ -50,5 +52,5 @@ func (f *deployFailure) print(o *output) {
 // summary returns the failure in a few lines, for a list of several.
 func (f *deployFailure) summary() string {
 	d := f.diagnosis
-	return joinNonEmpty("\n", d.Cause, f.outcome, d.NextStep, prefixed(commandPrompt, d.Command))
+	return joinNonEmpty("\n", d.Cause, d.Consequence, d.NextStep, prefixed(commandPrompt, d.Command), f.note)
 }

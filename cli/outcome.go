@@ -51,11 +51,12 @@ func reportDeployOutcome(
 	if !logShown && end.State != api.DeploySuperseded && end.State != api.DeployCancelled {
 		log = failedTaskLog(ctx, c, end)
 	}
-	outcome := fmt.Sprintf("%d of %s %s", end.Number, end.Job, outcomePhrase(string(end.State)))
-	text := "deploy " + outcome + prefixed(": ", end.Reason) + prefixed("\n", strings.Join(log, "\n"))
+	text := fmt.Sprintf("deploy %d of %s %s%s", end.Number, end.Job, outcomePhrase(string(end.State)),
+		prefixed(": ", end.Reason))
+	text += prefixed("\n", strings.Join(log, "\n"))
 	text += fmt.Sprintf("\n`perigee explain %s` shows the current state", end.Job)
 	return &exitError{code: exitCodeForDeploy(end.State), err: errors.New(text),
-		failure: newDeployFailure(end.Diagnosis, "Deploy "+outcome+".", log)}
+		failure: newDeployFailure(end.Diagnosis, "", log)}
 }
 
 // isPausedOnFailure reports whether a deploy has failed and waits for a user to decide how to continue.
@@ -65,13 +66,13 @@ func isPausedOnFailure(d *api.Deploy) bool {
 
 // pausedDeployError returns the error for a deploy that failed and is paused.
 func pausedDeployError(ctx context.Context, c *client.Client, d *api.Deploy) error {
-	outcome := fmt.Sprintf("%d of %s has failed, and is paused", d.Number, d.Job)
 	log := failedTaskLog(ctx, c, d)
 	view := &rolloutView{deploy: d}
 	choices := fmt.Sprintf("`perigee resume %s --deploy` continues it%s", d.Job, view.cancelHint())
-	text := "deploy " + outcome + ": " + d.Rollout.Failed + prefixed("\n", strings.Join(log, "\n")) + "\n" + choices
+	text := fmt.Sprintf("deploy %d of %s has failed, and is paused: %s", d.Number, d.Job, d.Rollout.Failed)
+	text += prefixed("\n", strings.Join(log, "\n")) + "\n" + choices
 	return &exitError{code: codeFailedPaused, err: errors.New(text),
-		failure: newDeployFailure(d.Diagnosis, "Deploy "+outcome+": "+choices+".", log)}
+		failure: newDeployFailure(d.Diagnosis, choices+".", log)}
 }
 
 // printDeployEnd prints the outcome of a deploy that ended in the state that the user wanted.

@@ -202,8 +202,8 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 		o.println()
 		runs := slices.Clone(s.Runs[:min(len(s.Runs), maxRows)])
 		for i, r := range runs {
-			if r.State == "failed" {
-				runs[i].Reason = shown.once(r.Reason)
+			if r.State == "failed" && shown.once(r.Reason) == seeAbove {
+				runs[i].Reason = ""
 			}
 		}
 		printRuns(o, runs, "")
@@ -212,7 +212,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 		o.println("\nlast failures:")
 		for _, t := range s.Failures[:min(len(s.Failures), maxRows)] {
 			o.printf("  %s ago  %s  %s %s: %s\n",
-				o.since(t.EndedAt), t.ID, targetName(&t), o.state(t.State), shown.once(endReason(&t)))
+				o.since(t.EndedAt), t.ID, nameWithinJob(o, &t), o.state(t.State), shown.once(endReason(&t)))
 		}
 	}
 }
@@ -231,7 +231,7 @@ func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
 		return &short
 	}
 	short.Reason = cmp.Or(d.Diagnosis.Cause, d.Reason)
-	if shown.has(short.Reason) {
+	if shown.has(short.Reason) || shown.has(d.Reason) {
 		short.Reason = ""
 	}
 	shown.add(d.Reason)
@@ -273,7 +273,7 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown 
 	if j.Kind == api.KindService {
 		header = slices.Insert(header, 3, "READY", "RESTARTS")
 	}
-	if o.terminal { // the job's name is in the first line
+	if o.terminal {
 		header[0] = "RUN"
 		if j.Kind == api.KindService {
 			header[0] = "INSTANCE"
@@ -287,11 +287,7 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown 
 		tasks = append(troubled, slices.DeleteFunc(slices.Clone(tasks), isTroubled)...)[:maxRows]
 	}
 	printSection(o, tasks, header, func(t api.Task) []string {
-		name := targetName(&t)
-		if o.terminal {
-			name = strings.TrimPrefix(name, j.Job+"/")
-		}
-		row := []string{name, t.ID, o.state(t.Status())}
+		row := []string{nameWithinJob(o, &t), t.ID, o.state(t.Status())}
 		if j.Kind == api.KindService {
 			ready := o.state(yesOrNo(t.Ready))
 			if t.Ready && unconfirmed[t.ID] != "" {
@@ -305,6 +301,14 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown 
 	if omitted > 0 {
 		o.printf("and %d more: `perigee task list %s`\n", omitted, j.Job)
 	}
+}
+
+// nameWithinJob returns the name of a task's instance or run. A terminal has the job's name in the first line.
+func nameWithinJob(o *output, t *api.Task) string {
+	if o.terminal {
+		return strings.TrimPrefix(targetName(t), t.Job+"/")
+	}
+	return targetName(t)
 }
 
 // liveTaskNoteOnce is liveTaskNote without the errors that were shown.

@@ -184,7 +184,7 @@ func TestDeploy_EndsWithTheCauseOfItsFailure(t *testing.T) {
 	require.Equal(t, codeRolledBack, code, text)
 	require.Contains(t, text, `error: The command exits with status 1: no such table: prices.
   No instance is ready. Read the output of the task.
-  $ perigee logs `+d.Job+"\nDeploy "+outcome+".\n")
+  $ perigee logs `+d.Job+"\n")
 	require.Equal(t, 1, strings.Count(text, "prices"), text)
 
 	code, _, errs := r.run(args...)
