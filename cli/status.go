@@ -211,8 +211,12 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 	if len(s.Failures) > 0 {
 		o.println("\nlast failures:")
 		for _, t := range s.Failures[:min(len(s.Failures), maxRows)] {
+			name := nameWithinJob(o, &t)
+			if o.terminal && t.Run == "" {
+				name = "instance " + name
+			}
 			o.printf("  %s ago  %s  %s %s: %s\n",
-				o.since(t.EndedAt), t.ID, nameWithinJob(o, &t), o.state(t.State), shown.once(endReason(&t)))
+				o.since(t.EndedAt), t.ID, name, o.state(t.State), shown.once(endReason(&t)))
 		}
 	}
 }
