@@ -76,6 +76,8 @@ type Job struct {
 	IntentRevision uint64 `json:"intent_revision,omitempty"`
 	// Why a new version of a secret is not deployed until somebody acts, for people.
 	SecretWait string `json:"secret_wait,omitempty"`
+	// Newest runs of a job that is not a service; only in a list that was requested with `recent_runs`.
+	RecentRuns *RecentRuns `json:"recent_runs,omitempty"`
 }
 
 // Build is a version of a job's code.

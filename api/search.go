@@ -25,6 +25,8 @@ type SearchResult struct {
 	Title  string `json:"title"`            // name or ID, as commands take it
 	Detail string `json:"detail,omitempty"` // short description
 	State  string `json:"state,omitempty"`  // state of a task, run or deploy
+	// Condition of a job; absent for other results.
+	Health JobHealth `json:"health,omitempty"`
 	// The field that matched best, with its value: "port: 31744".
 	Matched string `json:"matched"`
 	Path    string `json:"path"` // path of the API that returns it

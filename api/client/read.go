@@ -27,6 +27,11 @@ type JobFilter struct {
 	Attention   bool     // only jobs that need attention, for any reason
 	Limit       int      // page size; the server's default if 0
 	Cursor      string   // Next of the previous page
+
+	Health     api.JobHealth
+	Sort       api.JobOrder // by name if empty
+	Reverse    bool
+	RecentRuns bool // fill in Job.RecentRuns
 }
 
 // RunFilter selects runs of a job.
@@ -48,7 +53,7 @@ type TaskFilter struct {
 	Cursor      string
 }
 
-// Jobs returns one page of jobs, sorted by name.
+// Jobs returns one page of jobs.
 func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], error) {
 	q := listQuery(f.Limit, f.Cursor)
 	setParam(q, "team", f.Team)
@@ -59,6 +64,14 @@ func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], err
 	setParam(q, "after", f.After)
 	setParam(q, "state", f.State)
 	setParam(q, "status", f.Status)
+	setParam(q, "health", string(f.Health))
+	setParam(q, "sort", string(f.Sort))
+	if f.Reverse {
+		q.Set("reverse", "true")
+	}
+	if f.RecentRuns {
+		q.Set("recent_runs", "true")
+	}
 	for _, l := range f.Labels {
 		q.Add("label", l)
 	}
@@ -147,6 +160,13 @@ func (c *Client) Pending(ctx context.Context, job string) ([]api.JobPending, err
 func (c *Client) Summary(ctx context.Context, by string) (*api.Summary, error) {
 	q := url.Values{}
 	setParam(q, "by", by)
+	return get[api.Summary](ctx, c, "/v1/summary", q)
+}
+
+// TeamSummary is Summary for the jobs of one team, or of all teams if team is empty.
+func (c *Client) TeamSummary(ctx context.Context, team string) (*api.Summary, error) {
+	q := url.Values{}
+	setParam(q, "team", team)
 	return get[api.Summary](ctx, c, "/v1/summary", q)
 }
 

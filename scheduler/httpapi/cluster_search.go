@@ -41,6 +41,9 @@ func (s clusterHandlers) search(
 	out := reply(api.SearchResults{Items: make([]api.SearchResult, len(found)), More: more})
 	for i, m := range found {
 		out.Body.Items[i] = searchResult(m)
+		if job, isJob := m.Record.(*record.Job); isJob {
+			out.Body.Items[i].Health = s.healthOf(v, job)
+		}
 	}
 	return out, nil
 }

@@ -21,7 +21,8 @@ const (
 
 type summaryInput struct {
 	ReadParams
-	By string `query:"by" default:"rack" maxLength:"255" doc:"Attribute of agents to group them by"`
+	By   string `query:"by" default:"rack" maxLength:"255" doc:"Attribute of agents to group them by"`
+	Team string `query:"team" maxLength:"63" doc:"Only the jobs of this team, and the deploy groups and repositories that deploy them. Agents and held work remain those of the cluster"`
 }
 
 func (s clusterHandlers) getSummary(
@@ -33,27 +34,31 @@ func (s clusterHandlers) getSummary(
 		note = problemOf(err).Detail
 	}
 	out.Body.Note, out.Body.Holds = note, heldWork(v)
-	out.Body.Quarantines = quarantineHandlers{s.handlerDeps}.visible(callerOf(ctx), v)
+	scope := summaryScope{s.handlerDeps, v, callerOf(ctx), in.Team}
+	quarantines := quarantineHandlers{s.handlerDeps}.visible(callerOf(ctx), v)
+	out.Body.Quarantines = slices.DeleteFunc(quarantines, scope.lacksQuarantine)
 	sumAgents(&out.Body, agents, in.By)
 	for i := range out.Body.Places {
 		if h := v.AreaHold(in.By + "=" + out.Body.Places[i].Value); h != nil {
 			out.Body.Places[i].Hold = holdOf(h.Hold)
 		}
 	}
-	s.sumJobs(&out.Body, v, callerOf(ctx).sees)
-	s.completeAttention(&out.Body, v, callerOf(ctx))
-	out.Body.Waiting = s.sumWaiting(ctx, v)
+	s.sumJobs(&out.Body, v, scope.hasJob)
+	s.completeAttention(&out.Body, scope)
+	out.Body.Waiting = s.sumWaiting(ctx, v, scope.hasJob)
 	return out, nil
 }
 
 // completeAttention merges the problems of repositories and deploy groups with those of jobs, and truncates the
 // problems and the impacts to the most urgent.
-func (s clusterHandlers) completeAttention(out *api.Summary, v *engine.View, c *caller) {
+func (s clusterHandlers) completeAttention(out *api.Summary, scope summaryScope) {
+	v, c := scope.view, scope.caller
 	all := slices.Concat(attention.OfQuarantines(out.Quarantines), s.finder.OfCluster(v),
 		attention.OfGroups(v, c.seesGroup))
 	if s.Repositories != nil {
 		all = append(all, attention.OfRepositories(s.Repositories.List(v, c.asReader()))...)
 	}
+	all = slices.DeleteFunc(all, scope.lacksProblem)
 	for _, a := range all {
 		out.Impacts = append(out.Impacts, attention.ClusterImpact(a))
 	}
@@ -191,8 +196,8 @@ func addCounts(dst *api.Counts, c api.Counts) {
 }
 
 // sumWaiting groups waiting tasks by reason.
-func (s clusterHandlers) sumWaiting(ctx context.Context, v *engine.View) []api.Waiting {
-	all, index, sees := []api.Waiting{}, map[string]int{}, callerOf(ctx).sees
+func (s clusterHandlers) sumWaiting(ctx context.Context, v *engine.View, sees func(job string) bool) []api.Waiting {
+	all, index := []api.Waiting{}, map[string]int{}
 	for _, job := range s.pendingJobs(v) {
 		if !sees(job) {
 			continue

@@ -37,6 +37,11 @@ type listJobsInput struct {
 	Failing   bool     `query:"failing" doc:"Only jobs with tasks that keep failing, or that are on unreachable agents"`
 	Attention bool     `query:"attention" doc:"Only jobs that need attention, for any reason"`
 	After     string   `query:"after" maxLength:"255" doc:"Only workflows that wait for this job, as team/stage/name"`
+
+	Health     string `query:"health" enum:"down,degraded,failed_change,failed_run,at_risk,deploying,waiting,removing,paused,cancelled,idle,succeeded,running" doc:"Health of the jobs"`
+	Sort       string `query:"sort" enum:"name,health,deploy,last_run" doc:"Order of the jobs: by name, which is the default; the worst health first; the newest deploy first; or the run that ended last first"`
+	Reverse    bool   `query:"reverse" doc:"Reverse the order; jobs without a run stay last"`
+	RecentRuns bool   `query:"recent_runs" doc:"Include the newest runs of each job that is not a service"`
 }
 
 // prefix returns the common prefix of the keys of all jobs that may match.
@@ -61,17 +66,33 @@ func (s jobHandlers) listJobs(
 		}
 	}
 	prefix, sees := in.prefix(), callerOf(ctx).sees
-	return page(in.Paging, func(from string, yield func(string, *record.Job) bool) {
+	isSelected := func(r *record.Job) bool {
+		_, stage, name := api.JobKey(r.Key).Split()
+		return (in.Stage == "" || in.Stage == stage) && matchName(name) && sees(r.Key) && s.matchesFilter(v, r, in)
+	}
+	jobs := func(from string, yield func(string, *record.Job) bool) {
 		v.Jobs(max(from, prefix), func(r *record.Job) bool {
 			return strings.HasPrefix(r.Key, prefix) && yield(r.Key, r)
 		})
-	}, func(r *record.Job) (out api.Job, ok bool) {
-		_, stage, name := api.JobKey(r.Key).Split()
-		if (in.Stage == "" || in.Stage == stage) && matchName(name) && sees(r.Key) && s.matchesFilter(v, r, in) {
-			return withQuarantine(v, s.apiJob(ctx, v, r, false)), true
+	}
+	order := jobOrder{by: cmp.Or(api.JobOrder(in.Sort), api.OrderName), reverse: in.Reverse}
+	after, err := order.parseCursor(in.Paging)
+	if err != nil {
+		return nil, err
+	}
+	if !order.isStored() {
+		jobs = s.sortJobs(v, filterJobs(jobs, isSelected), order, after)
+	}
+	out, err := page(in.Paging, jobs, func(r *record.Job) (api.Job, bool) {
+		if !isSelected(r) {
+			return api.Job{}, false
 		}
-		return out, false
+		return withQuarantine(v, s.apiJob(ctx, v, r, false)), true
 	})
+	if err == nil && in.RecentRuns {
+		s.addRecentRuns(ctx, v, out.Body.Items)
+	}
+	return out, err
 }
 
 // matchesFilter reports whether a job has the requested workflow, kind, state, upstream job and labels.
@@ -87,6 +108,9 @@ func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsIn
 		}
 	}
 	if in.Status != "" && !matchesStatus(in.Status, attention.JobStatus(r, s.finder.FactsOf(v, r))) {
+		return false
+	}
+	if in.Health != "" && api.JobHealth(in.Health) != s.healthOf(v, r) {
 		return false
 	}
 	if in.Attention && len(s.finder.OfJob(v, r, s.finder.FactsOf(v, r))) == 0 {

@@ -14,7 +14,7 @@ import (
 func (r routes) jobs() {
 	jobs, deploys := jobHandlers{r.handlerDeps}, deployHandlers{r.handlerDeps}
 	r.tag = "jobs"
-	read(r, operation{id: "list-jobs", route: "GET /v1/jobs", summary: "List jobs by name",
+	read(r, operation{id: "list-jobs", route: "GET /v1/jobs", summary: "List jobs",
 		description: "The jobs are listed without their specs.",
 		perm:        reader(ofAnyTeam),
 		servedBy:    leaderIf(awaitsAgents)}, jobs.listJobs)
