@@ -67,17 +67,6 @@ func nextStepOf(a api.Attention) nextStep {
 	return step
 }
 
-// impactTone returns the tone of a level, as in tones.
-func impactTone(l api.ImpactLevel) string {
-	switch {
-	case l == api.ImpactDown:
-		return "bad"
-	case l.IsOutage():
-		return "warn"
-	}
-	return "wait"
-}
-
 func runGroupPath(job, group string) string {
 	return pathOf("ui/jobs", job, "runs") + "?" + url.Values{"group": {group}}.Encode()
 }

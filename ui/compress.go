@@ -11,16 +11,24 @@ import (
 // minCompressed is the minimum size to compress. Smaller responses fit into one packet anyway.
 const minCompressed = 1400
 
-var compressors = sync.Pool{New: func() any {
-	z, err := gzip.NewWriterLevel(nil, gzip.BestSpeed)
-	if err != nil {
-		panic(err) // the level is valid
-	}
-	return z
-}}
+// Pages are compressed for every visit, and static files only until a browser has cached them.
+var (
+	pageCompressors   = newCompressors(gzip.BestSpeed)
+	staticCompressors = newCompressors(gzip.DefaultCompression)
+)
+
+func newCompressors(level int) *sync.Pool {
+	return &sync.Pool{New: func() any {
+		z, err := gzip.NewWriterLevel(nil, level)
+		if err != nil {
+			panic(err) // the level is valid
+		}
+		return z
+	}}
+}
 
 // writeCompressed sends a complete response, compressed if the browser accepts it.
-func writeCompressed(w http.ResponseWriter, r *http.Request, status int, text []byte) {
+func writeCompressed(w http.ResponseWriter, r *http.Request, status int, text []byte, compressors *sync.Pool) {
 	w.Header().Add("Vary", "Accept-Encoding")
 	if len(text) < minCompressed || !acceptsGzip(r) {
 		w.WriteHeader(status)

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -23,6 +24,8 @@ type deployPage struct {
 	Failed     []api.Task
 	MoreFailed int
 	Output     []streamTail
+	*causes
+	Problem *problem // nil unless the deploy has failed
 }
 
 // maxFailedTasks limits the failed tasks on a deploy's page.
@@ -40,6 +43,19 @@ func (d *deployPage) loadFailedTasks(v *visit) {
 	d.Failed = tasks[:min(len(tasks), maxFailedTasks)]
 	d.MoreFailed = len(tasks) - len(d.Failed)
 	d.Output, _ = v.lastLines(tasks[0].ID) // the task's page says why there are none
+}
+
+// explainFailure puts the deploy's diagnosis at the top of the page, if it has one.
+func (d *deployPage) explainFailure() {
+	d.causes = &causes{}
+	message := d.Reason
+	if d.Rollout != nil {
+		message = cmp.Or(d.Rollout.Failed, message)
+	}
+	d.add(message)
+	if d.Diagnosis.Cause != "" {
+		d.Problem = &problem{Diagnosis: d.Diagnosis, Messages: []string{message}}
+	}
 }
 
 // withJSONValues replaces the lists and maps in changes with their JSON, which templates would print in Go's syntax.
@@ -82,6 +98,7 @@ func (s *Server) addDeployPages() {
 			}
 		}
 		p.loadFailedTasks(v)
+		p.explainFailure()
 		return fmt.Sprintf("Deploy %d of %s", n, v.job()), p, nil
 	})
 	deployAction := func(name, operation, label, explain, done string, danger bool, do func(

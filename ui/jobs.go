@@ -2,36 +2,20 @@ package ui
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/english"
 )
 
 const jobRoute = "/ui/jobs/{team}/{stage}/{name}"
-
-// jobList is a page of the list of jobs, with the filters in its address.
-type jobList struct {
-	Jobs                           []api.Job
-	Starred                        []api.Job // always shown first, regardless of filters
-	Next                           string
-	Team, Stage, Name, Kind, State string
-}
-
-// States returns the states that the list can be filtered by.
-func (*jobList) States() []string { return api.JobStatuses() }
 
 // jobPage shows one job and what it runs.
 type jobPage struct {
 	*api.Job
 	Path    string
-	Tasks   []api.Task // live tasks, sorted by instance
+	Tasks   []api.Task // live tasks, in the order of compareTasks
 	Failed  []api.Task // latest failures, newest first
 	Deploys []deployChanges
 	Runs    []api.Run
@@ -40,12 +24,12 @@ type jobPage struct {
 	usages
 	workflowOverview
 	Source jobSource
+	*causes
+	Problems  []problem // apart from a quarantine
+	MoreTasks bool      // Tasks has only the first of the live tasks
 
 	Parameters map[string]map[string]string // of the runs in Failed, by ID
 }
-
-// Problems returns what needs attention, apart from a quarantine.
-func (j *jobPage) Problems() []api.Attention { return withoutQuarantines(j.Attention) }
 
 // deployChanges is a deploy with the fields of the spec that it changed.
 type deployChanges struct {
@@ -65,39 +49,7 @@ func (j *jobPage) Deploying() *api.Deploy {
 }
 
 func (s *Server) addJobPages() {
-	s.addPage("/ui/jobs", "jobs", func(v *visit) (string, any, error) {
-		l := &jobList{
-			Team:  v.query("team"),
-			Stage: v.query("stage"),
-			Name:  v.query("name"),
-			Kind:  v.query("kind"),
-			State: v.query("state"),
-		}
-		f := client.JobFilter{
-			Team: l.Team, Stage: l.Stage, Kind: api.Kind(l.Kind), Limit: 100, Cursor: v.query("cursor"),
-		}
-		f.Status = l.State
-		if l.State == "attention" {
-			f.Status, f.Attention = "", true
-		}
-		f.Name = l.Name
-		if l.Name != "" && !strings.ContainsAny(l.Name, "*?[") {
-			f.Name = "*" + l.Name + "*"
-		}
-		page, err := v.Jobs(v.ctx(), hideTaskJobs(f))
-		if err != nil {
-			return "", nil, err
-		}
-		l.Jobs, l.Next = page.Items, page.Next
-		if v.r.URL.RawQuery == "" {
-			for _, name := range v.starred() {
-				if j, err := v.Job(v.ctx(), name); err == nil { // otherwise, the job was removed
-					l.Starred = append(l.Starred, *j)
-				}
-			}
-		}
-		return "Jobs", l, nil
-	})
+	s.addPage("/ui/jobs", "jobs", func(v *visit) (string, any, error) { return v.loadJobList() })
 	s.addPage(jobRoute, "job", func(v *visit) (string, any, error) { return v.loadJob() })
 	s.addActions(jobRoute, jobActions()...)
 	s.addActions("/ui/jobs", bulkJobActions()...)
@@ -115,8 +67,8 @@ func (v *visit) loadJob() (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	j.Tasks = tasks.Items
-	slices.SortStableFunc(j.Tasks, func(a, b api.Task) int { return instanceOf(a) - instanceOf(b) })
+	j.Tasks, j.MoreTasks = tasks.Items, tasks.Next != ""
+	slices.SortStableFunc(j.Tasks, compareTasks)
 	j.Failed, err = v.lastFailures()
 	if err != nil {
 		return "", nil, err
@@ -149,7 +101,57 @@ func (v *visit) loadJob() (string, any, error) {
 		}
 		j.Runs = runs.Items
 	}
+	j.explainProblems()
 	return v.job(), j, nil
+}
+
+// explainProblems puts the job's problems at the top of the page, and notes the messages that they stand for.
+func (j *jobPage) explainProblems() {
+	attention := withoutQuarantines(j.Attention)
+	j.Problems, j.causes = problemsOf(attention), &causes{}
+	tasks := slices.Concat(j.Tasks, j.Failed)
+	for _, a := range attention {
+		j.add(a.Headline(), a.Message)
+		if i := slices.IndexFunc(tasks, func(t api.Task) bool { return t.ID == a.Task }); i >= 0 {
+			j.add(notServingReason(tasks[i]))
+		}
+		if d := j.LatestDeploy; d != nil && d.Number == a.Deploy {
+			j.add(d.Diagnosis.Cause, d.Reason)
+		}
+		if i := slices.IndexFunc(j.Runs, func(r api.Run) bool { return r.ID == a.Run }); i >= 0 {
+			j.add(j.Runs[i].Reason)
+		}
+	}
+}
+
+// InstanceCount returns how many instances have tasks. During a deploy, an instance may have two.
+func (j *jobPage) InstanceCount() int {
+	instances := map[int]bool{}
+	for _, t := range j.Tasks {
+		instances[instanceOf(t)] = true
+	}
+	return len(instances)
+}
+
+// StoppingCount returns how many of the listed tasks are being stopped.
+func (j *jobPage) StoppingCount() (n int) {
+	for _, t := range j.Tasks {
+		if t.Stopping != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// compareTasks orders tasks by instance, and puts those that are being stopped last.
+func compareTasks(a, b api.Task) int {
+	switch aStops, bStops := a.Stopping != "", b.Stopping != ""; {
+	case aStops == bStops:
+		return instanceOf(a) - instanceOf(b)
+	case aStops:
+		return 1
+	}
+	return -1
 }
 
 // diffDeploys returns a job's deploys, newest first, with the spec fields that each changed, as far as the specs are
@@ -221,11 +223,11 @@ type problemGroup struct {
 }
 
 // Troubled returns the tasks that are not serving, grouped by reason. It leaves out tasks without a known
-// reason, and limits the number of reasons.
+// reason, and reasons that the page has already given. It limits the number of reasons.
 func (j *jobPage) Troubled() (all []problemGroup) {
 	for _, t := range j.Tasks {
 		reason := notServingReason(t)
-		if t.Ready || reason == "" {
+		if t.Ready || t.Stopping != "" || reason == "" || j.IsShown(reason) {
 			continue
 		}
 		i := slices.IndexFunc(all, func(other problemGroup) bool { return other.Why == reason })
@@ -246,142 +248,4 @@ func instanceOf(t api.Task) int {
 		return 0
 	}
 	return *t.Instance
-}
-
-// jobActions returns the actions on a job.
-func jobActions() []*action {
-	reason := func(*visit) ([]field, error) { return []field{reasonField()}, nil }
-	return []*action{
-		{name: "scale", operation: "scale-job", label: "Scale", basis: jobBasis,
-			explain: "Sets how many instances run. A deploy that names a number changes it again.",
-			fields: func(v *visit) ([]field, error) {
-				j, err := v.Job(v.ctx(), v.job())
-				if err != nil {
-					return nil, err
-				}
-				hint := "Leave it empty to keep the number. Otherwise the old one returns after this time."
-				if j.Autoscaling != nil {
-					hint = "Autoscaling resumes after this time, by default an hour."
-				}
-				return []field{{
-					Name:     "instances",
-					Label:    "Instances",
-					Type:     "number",
-					Value:    fmt.Sprint(j.Instances),
-					Required: true,
-				},
-					durationField("for", "For", hint)}, nil
-			},
-			do: func(v *visit, form url.Values) (string, string, error) {
-				n, err := formInt(form, "instances", "the number of instances")
-				if err != nil {
-					return "", "", err
-				}
-				d, err := formDuration(form, "for")
-				if err != nil {
-					return "", "", err
-				}
-				precondition, err := v.jobPrecondition(form)
-				if err != nil {
-					return "", "", err
-				}
-				if d == 0 {
-					_, err = v.ScaleJob(v.ctx(), v.job(), n, precondition)
-				} else {
-					_, err = v.ScaleJobFor(v.ctx(), v.job(), n, d, precondition)
-				}
-				return fmt.Sprintf("%s now has %s.", v.job(), english.Plural(n, "instance", "instances")), "", err
-			}},
-		{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: jobBasis,
-			explain: "Stops all instances of a service, and starts nothing new until the job is resumed. " +
-				"Runs that have started continue, but those of workflows start no further tasks.",
-			fields: func(*visit) ([]field, error) {
-				return []field{
-					reasonField(),
-					durationField("for", "For", "Leave it empty to pause until somebody resumes the job."),
-				}, nil
-			},
-			do: func(v *visit, form url.Values) (string, string, error) {
-				d, err := formDuration(form, "for")
-				if err != nil {
-					return "", "", err
-				}
-				precondition, err := v.jobPrecondition(form)
-				if err != nil {
-					return "", "", err
-				}
-				if d == 0 {
-					_, err = v.PauseJob(v.ctx(), v.job(), form.Get("reason"), precondition)
-				} else {
-					_, err = v.PauseJobFor(v.ctx(), v.job(), form.Get("reason"), d, precondition)
-				}
-				return v.job() + " is paused.", "", err
-			}},
-		{name: "resume", operation: "resume-job", label: "Resume", basis: jobBasis, explain: "Starts the job again.",
-			do: func(v *visit, _ url.Values) (string, string, error) {
-				_, err := v.ResumeJob(v.ctx(), v.job(), writeOptions())
-				return v.job() + " is resumed.", "", err
-			}},
-		{name: "bounce", operation: "bounce-job", label: "Restart all", basis: jobBasis,
-			explain: "Replaces every instance by a new one of the same spec. " +
-				"Each keeps running until its replacement is ready.",
-			fields: func(*visit) ([]field, error) {
-				return []field{
-					{Name: "incremental", Label: "One instance at a time", Type: "checkbox"},
-					{Name: "message", Label: "Reason"},
-				}, nil
-			},
-			do: func(v *visit, form url.Values) (string, string, error) {
-				d, err := v.Bounce(v.ctx(), v.job(), api.BounceRequest{Incremental: form.Get("incremental") != "",
-					DeployNotes: api.DeployNotes{Message: form.Get("message")}}, writeOptions())
-				return deployResult(d, err, "All instances are being replaced.")
-			}},
-		rollbackAction(),
-		{name: "skip-health", operation: "skip-health", label: "Ignore health checks", danger: true, basis: jobBasis,
-			explain: "Instances count as ready as soon as they run, for a while. Use it when the checks are wrong, " +
-				"not the service.",
-			fields: func(*visit) ([]field, error) {
-				return []field{
-					{Name: "for", Label: "For", Value: "1h", Required: true, Help: "Write it as 30m or 2h."},
-				}, nil
-			},
-			do: func(v *visit, form url.Values) (string, string, error) {
-				d, err := formDuration(form, "for")
-				if err == nil {
-					_, err = v.SkipHealth(v.ctx(), v.job(), max(d, time.Minute), writeOptions())
-				}
-				return "Health checks of " + v.job() + " are ignored.", "", err
-			}},
-		{name: "heed-health", operation: "heed-health", label: "Restore health checks",
-			explain: "Instances have to pass their health checks again.",
-			do: func(v *visit, _ url.Values) (string, string, error) {
-				_, err := v.HeedHealth(v.ctx(), v.job(), writeOptions())
-				return "Health checks of " + v.job() + " count again.", "", err
-			}},
-		{name: "resume-autoscaling", operation: "resume-autoscaling", label: "Resume autoscaling",
-			explain: "Ends the manual scale. The number of instances follows the load again.",
-			do: func(v *visit, _ url.Values) (string, string, error) {
-				_, err := v.ResumeAutoscaling(v.ctx(), v.job(), writeOptions())
-				return v.job() + " is autoscaled again.", "", err
-			}},
-		{name: "remove", operation: "remove-job", label: "Remove", danger: true, basis: jobBasis,
-			explain: "Stops all tasks of the job and deletes it, with its deploys. Its history is retained.",
-			fields:  reason,
-			do: func(v *visit, form url.Values) (string, string, error) {
-				precondition, err := v.jobPrecondition(form)
-				if err != nil {
-					return "", "", err
-				}
-				_, err = v.RemoveJobWithReason(v.ctx(), v.job(), form.Get("reason"), precondition)
-				return v.job() + " is being removed.", "/ui/jobs", err
-			}},
-	}
-}
-
-// deployResult returns the result of an action that started a deploy, and leads to its page.
-func deployResult(d *api.WrittenDeploy, err error, note string) (string, string, error) {
-	if err != nil {
-		return "", "", err
-	}
-	return note, pathOf("ui/jobs", d.Deploy.Job, "deploys", d.Deploy.Number), nil
 }

@@ -10,6 +10,8 @@ import (
 
 // nowPage is an overview for the person on call.
 type nowPage struct {
+	Team        string   // the only team that the page covers; "" for all
+	Teams       []string // to choose from
 	Impacts     []api.Impact
 	Counts      []api.ImpactCount
 	Omitted     int // impacts that are counted, but not listed
@@ -51,55 +53,91 @@ func (n *nowPage) Unlisted() []api.JobPending {
 	})
 }
 
+// IsUnknownTeam reports whether the page is filtered by a team that has no jobs, as far as the visitor may see.
+func (n *nowPage) IsUnknownTeam() bool { return n.Team != "" && !slices.Contains(n.Teams, n.Team) }
+
 func (s *Server) addNowPages() {
 	s.addPage("/ui", "now", func(v *visit) (string, any, error) {
-		n := &nowPage{}
-		ctx := v.ctx()
-		deploying, err := v.Jobs(ctx, client.JobFilter{State: "deploying", Workflow: "none", Limit: 50})
-		if err != nil {
-			return "", nil, err
-		}
-		n.Deploying = deploying.Items
-		n.Pending, err = v.Pending(ctx, "")
-		if err != nil {
-			return "", nil, err
-		}
-		summary, err := v.Summary(ctx, "")
-		if err != nil {
-			return "", nil, err
-		}
-		n.Agents, n.Works, n.Quarantines = summary.Agents.Total, summary.Holds, summary.Quarantines
-		n.setImpacts(summary)
-		if summary.Agents.Inactive+summary.Agents.Barred > 0 {
-			agents, err := v.Agents(ctx)
-			if err != nil {
+		n := &nowPage{Team: v.query("team")}
+		for _, load := range []func(*visit) error{n.loadSummary, n.loadPending, n.loadDeploys, n.loadSchedulers} {
+			if err := load(v); err != nil {
 				return "", nil, err
 			}
-			for _, a := range agents {
-				if a.Hold != nil {
-					n.Held.add(&a)
-				} else if a.Barred != "" {
-					n.Barred = append(n.Barred, a)
-				}
+			if n.IsUnknownTeam() {
+				break
 			}
-		}
-		schedulers, err := v.Schedulers(ctx)
-		if err != nil {
-			return "", nil, err
-		}
-		for i, sch := range schedulers {
-			if sch.Unreachable != "" {
-				n.Down = append(n.Down, sch)
-			} else if sch.Role == api.RoleLeader {
-				n.Leader = &schedulers[i]
-			}
-		}
-		lastHour := api.HistoryFilter{From: s.Now().Add(-time.Hour), Workflow: "none", Limit: 20}
-		recent, err := optional(v, v.PastDeploys, lastHour)
-		if err == nil { // there may be no history
-			n.Recent = recent.Items
 		}
 		return "Now", n, nil
 	})
 	s.addActions("/ui", holdWorkAction(), resumeWorkAction(), releaseQuarantineAction())
+}
+
+func (n *nowPage) loadSummary(v *visit) error {
+	summary, err := v.Summary(v.ctx(), "")
+	if err != nil {
+		return err
+	}
+	for _, t := range summary.Teams {
+		n.Teams = append(n.Teams, t.Team)
+	}
+	if n.IsUnknownTeam() {
+		return nil
+	}
+	if n.Team != "" {
+		if summary, err = v.TeamSummary(v.ctx(), n.Team); err != nil {
+			return err
+		}
+	}
+	n.Agents, n.Works, n.Quarantines = summary.Agents.Total, summary.Holds, summary.Quarantines
+	n.setImpacts(summary)
+	if n.Team == "" && summary.Agents.Inactive+summary.Agents.Barred > 0 {
+		return n.loadAgents(v)
+	}
+	return nil
+}
+
+func (n *nowPage) loadAgents(v *visit) error {
+	agents, err := v.Agents(v.ctx())
+	for _, a := range agents {
+		if a.Hold != nil {
+			n.Held.add(&a)
+		} else if a.Barred != "" {
+			n.Barred = append(n.Barred, a)
+		}
+	}
+	return err
+}
+
+func (n *nowPage) loadPending(v *visit) error {
+	pending, err := v.Pending(v.ctx(), "")
+	n.Pending = slices.DeleteFunc(pending, func(p api.JobPending) bool {
+		return n.Team != "" && api.JobKey(p.Job).Team() != n.Team
+	})
+	return err
+}
+
+func (n *nowPage) loadDeploys(v *visit) error {
+	deploying, err := v.Jobs(v.ctx(), client.JobFilter{Team: n.Team, State: "deploying", Workflow: "none", Limit: 50})
+	if err != nil {
+		return err
+	}
+	n.Deploying = deploying.Items
+	lastHour := api.HistoryFilter{Team: n.Team, From: v.ui.Now().Add(-time.Hour), Workflow: "none", Limit: 20}
+	if recent, err := optional(v, v.PastDeploys, lastHour); err == nil { // there may be no history
+		n.Recent = recent.Items
+	}
+	return nil
+}
+
+func (n *nowPage) loadSchedulers(v *visit) error {
+	schedulers, err := v.Schedulers(v.ctx())
+	for i, s := range schedulers {
+		switch {
+		case s.Unreachable == "" && s.Role == api.RoleLeader:
+			n.Leader = &schedulers[i]
+		case s.Unreachable != "" && n.Team == "":
+			n.Down = append(n.Down, s)
+		}
+	}
+	return err
 }

@@ -136,7 +136,7 @@ func (s *Server) render(w http.ResponseWriter, v *visit, status int, name, title
 		_, _ = w.Write(text) // ignore errors: the browser may have disconnected
 		return
 	}
-	writeCompressed(w, v.r, status, text)
+	writeCompressed(w, v.r, status, text, pageCompressors)
 }
 
 func (s *Server) newFrame(v *visit, name, title string, data any) *frame {

@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"slices"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 )
@@ -8,6 +10,11 @@ import (
 type queuePage struct {
 	*api.Queue
 	Reasons map[string][]api.PendingReason // by job
+}
+
+// RunGroups returns the waiting run groups, without the entries for tasks that belong to none.
+func (p queuePage) RunGroups() []api.QueuedGroup {
+	return slices.DeleteFunc(slices.Clone(p.Groups), func(e api.QueuedGroup) bool { return e.Group == "" })
 }
 
 func (s *Server) addQueuePages() {

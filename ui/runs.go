@@ -45,6 +45,8 @@ type runPage struct {
 	*api.Run
 	Path, JobPath string
 	Tasks         []api.Task
+	*causes
+	Problems []problem
 }
 
 func (s *Server) addRunPages() {
@@ -94,6 +96,8 @@ func (s *Server) addRunPages() {
 			}
 		}
 		slices.SortFunc(p.Tasks, func(a, b api.Task) int { return b.Attempt - a.Attempt })
+		p.Problems = v.runProblems(r)
+		p.causes = causesOf(p.Problems)
 		return r.ID, p, nil
 	})
 	s.addActions(runRoute, &action{name: "cancel", operation: "cancel-run", label: "Cancel", danger: true,

@@ -47,5 +47,5 @@ func (s *Server) serveStatic(w http.ResponseWriter, r *http.Request) {
 	} else {
 		w.Header().Set("Cache-Control", "no-cache") // for a page of a scheduler with another version
 	}
-	writeCompressed(w, r, http.StatusOK, text)
+	writeCompressed(w, r, http.StatusOK, text, staticCompressors)
 }

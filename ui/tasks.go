@@ -34,6 +34,8 @@ type taskPage struct {
 	Usage       []resourceHour
 	MeasuredAt  *time.Time         // of Usage
 	Shares      []api.ProcessUsage // of Usage, by process
+	*causes
+	Problems []problem
 }
 
 // streamTail has the last lines of one stream.
@@ -141,6 +143,8 @@ func (s *Server) addTaskPages() {
 		if d, err := v.Deploy(v.ctx(), t.Job, t.Deploy); err == nil && d.Spec != nil { // else it is no longer kept
 			p.Environment = environmentOf(d.Spec)
 		}
+		p.Problems = v.taskProblems(t)
+		p.causes = causesOf(p.Problems)
 		return t.ID, p, nil
 	})
 	s.addPage(taskRoute+"/output", "output", func(v *visit) (string, any, error) {

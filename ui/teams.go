@@ -17,6 +17,23 @@ type teamsPage struct {
 	Quotas []api.Quota
 	Team   string
 	Totals *teamTotals
+	Health []healthCount // of the team's jobs
+}
+
+// healthCount is the number of jobs that have a health.
+type healthCount struct {
+	Health api.JobHealth
+	Jobs   int
+}
+
+// healthCounts returns the counts of a summary, the most severe first.
+func healthCounts(s *api.Summary) (all []healthCount) {
+	for _, h := range api.JobHealths() {
+		if n := s.Health[h]; n > 0 {
+			all = append(all, healthCount{h, n})
+		}
+	}
+	return all
 }
 
 // teamUsage is a team's usage of its quota, in or outside production.
@@ -67,6 +84,9 @@ func (s *Server) addTeamPages() {
 	s.addPage(teamRoute, "teams", func(v *visit) (string, any, error) {
 		p := &teamsPage{Team: v.arg("team")}
 		p.Totals, _ = v.loadTeamTotals() // the page shows the problem
+		if summary, err := optional(v, v.TeamSummary, p.Team); err == nil {
+			p.Health = healthCounts(summary)
+		}
 		q, err := v.Quota(v.ctx(), p.Team)
 		switch {
 		case err == nil:

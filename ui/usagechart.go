@@ -26,14 +26,24 @@ type quantity struct {
 	area, line func(*api.UsageAverage) (float64, bool)
 	lineName   string // what the line shows
 	isCount    bool   // the axis has whole numbers
+	isShare    bool   // the summary relates the area to the line, since idle time dilutes the average of each
 	format     func(float64) string
 	unit       func(top float64) float64 // in which the top of the axis is a round number
 }
 
+// minBusyTasks is the average number of tasks below which a job's average usage says little about its tasks.
+const minBusyTasks = 0.5
+
 // chartsOf draws the usage of a job. tasks is the name of its tasks: instances or runs.
 func chartsOf(h *api.UsageHistory, tasks string) []chart {
+	var taskSum float64
+	for i := range h.Points {
+		taskSum += h.Points[i].Tasks
+	}
+	isMostlyIdle := taskSum < minBusyTasks*float64(len(h.Points))
 	ofAmounts := func(q quantity, of func(api.CPUsAndMemory) float64) quantity {
 		q.lineName = "requested"
+		q.isShare = isMostlyIdle
 		q.line = func(p *api.UsageAverage) (float64, bool) { return of(p.Requested), true }
 		q.area = func(p *api.UsageAverage) (float64, bool) {
 			if p.Used == nil {
@@ -119,15 +129,43 @@ func (q quantity) summary(h *api.UsageHistory) string {
 			line, recorded = line+l*weight, recorded+weight
 		}
 	}
-	switch {
-	case seconds == 0:
+	if seconds == 0 {
 		return "not measured"
-	case q.line == nil:
-		return q.format(area/seconds) + " on average"
-	case seconds < recorded:
-		return q.format(area/seconds) + " (where measured) of " + q.format(line/recorded) + " on average"
 	}
-	return q.format(area/seconds) + " of " + q.format(line/recorded) + " on average"
+	used, qualifier := area/seconds, ""
+	if q.line == nil {
+		if used < 1 { // runs are brief, and a fraction of one says little
+			return formatDuration(time.Duration(area*float64(time.Second))) + " of run time"
+		}
+		return q.format(used) + " on average"
+	}
+	if seconds < recorded {
+		qualifier = " (where measured)"
+	}
+	requested := line / recorded
+	if requested == 0 && used == 0 {
+		return "none in this period"
+	}
+	if q.isShare && requested > 0 {
+		return formatShare(used/requested) + " of the request" + qualifier + " on average"
+	}
+	return formatMean(q, used) + qualifier + " of " + formatMean(q, requested) + " on average"
+}
+
+// formatMean formats an average without the digits that nobody reads.
+func formatMean(q quantity, n float64) string {
+	const smallest = 0.01
+	if n > 0 && n < smallest {
+		return "under " + q.format(smallest)
+	}
+	return q.format(n)
+}
+
+func formatShare(share float64) string {
+	if share > 0 && share < 0.01 {
+		return "under 1%"
+	}
+	return fmt.Sprintf("%.0f%%", 100*share)
 }
 
 // top returns a round number above all values, whose half is round too.

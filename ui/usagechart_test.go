@@ -44,9 +44,20 @@ func TestCharts_AverageRequestsOverAllRecordedTime(t *testing.T) {
 			{At: from, Tasks: 1, Requested: api.CPUsAndMemory{CPUs: 1}, Used: &api.CPUsAndMemory{CPUs: 0.0000412}},
 			{At: from.Add(time.Minute), Tasks: 3, Requested: api.CPUsAndMemory{CPUs: 3}},
 		}}
-	require.Equal(t, "0.000041 (where measured) of 2 on average", chartsOf(h, "Runs")[0].Summary)
+	require.Equal(t, "under 0.01 (where measured) of 2 on average", chartsOf(h, "Instances")[0].Summary)
 	h.Points = h.Points[:1]
-	require.Equal(t, "0.000041 of 1 on average", chartsOf(h, "Runs")[0].Summary)
+	require.Equal(t, "under 0.01 of 1 on average", chartsOf(h, "Instances")[0].Summary)
+}
+
+// A run of three seconds in a minute has tiny averages.
+func TestCharts_SummarizeBriefRuns(t *testing.T) {
+	from := time.Date(2026, 11, 21, 2, 0, 0, 0, time.UTC)
+	charts := chartsOf(&api.UsageHistory{Step: api.Duration(time.Minute),
+		Period: api.UsagePeriod{From: from, To: from.Add(time.Minute), Since: &from},
+		Points: []api.UsageAverage{{At: from, Tasks: 0.05, Requested: api.CPUsAndMemory{CPUs: 0.0025},
+			Used: &api.CPUsAndMemory{CPUs: 0.00004}}}}, "Runs")
+	require.Equal(t, "2% of the request on average", charts[0].Summary)
+	require.Equal(t, "3.0 s of run time", charts[2].Summary)
 }
 
 // During an outage, the tasks are on agents, and none is ready.

@@ -37,6 +37,9 @@ type failure struct {
 	Line string // last line of its output, unless the reason includes it
 }
 
+// Cause returns why the task has failed, or "" if that is not known.
+func (f failure) Cause() string { return f.Reason }
+
 // maxFailures is how many failed tasks the page explains. It reads the end of their logs.
 const maxFailures = 3
 

@@ -29,14 +29,15 @@ sidecars: [{name: shipper, command: exit 1}]
 		"--wait")
 	require.Contains(t, build.Stderr, "1 of 3 runs")
 
-	const failure, crashLoop = "1 run of b1 failed: test=login", "sidecar shipper is crash-looping"
+	const failure = "1 run of b1 failed: test=login"
 	for _, args := range [][]string{{"status"}, {"status", "--cluster"}, {"status", tests}, {"jobs", "--attention"}} {
 		require.Contains(t, w.Must(args...), failure, args)
 	}
 	b := chromium.NewTab(t, w.URL)
+	buildCause := strings.ReplaceAll(w.GetJob(tests).Attention[0].Headline(), "`", "")
 	for _, path := range []string{"/ui", "/ui/jobs?state=attention", "/ui/jobs/" + tests} {
 		b.Open(path)
-		b.AwaitText(failure)
+		b.AwaitText(buildCause)
 	}
 	require.Regexp(t, `(?s)Last failures.*test=login`, b.Text())
 	b.Open("/ui/jobs/" + tests + "/runs?group=b1")
@@ -46,13 +47,14 @@ sidecars: [{name: shipper, command: exit 1}]
 	for _, path := range []string{"/ui", "/ui/jobs/" + shop} {
 		w.Await(shop, path+" shows the sidecar", func() bool {
 			b.Open(path)
-			return strings.Contains(b.Text(), crashLoop)
+			return strings.Contains(b.Text(), "Sidecar shipper")
 		})
 	}
 
 	w.Await(shop, "the degraded service comes before the failed build", func() bool {
 		b.Open("/ui")
-		return regexp.MustCompile(`(?s)1 degraded.*1 failed run.*` + crashLoop + `.*` + failure).MatchString(b.Text())
+		order := `(?s)1 degraded.*1 failed run.*Sidecar shipper.*` + regexp.QuoteMeta(buildCause)
+		return regexp.MustCompile(order).MatchString(b.Text())
 	})
 
 	w.Must("deploy", w.JobFile("tests", testsFile+"exit 0\n"))
