@@ -95,24 +95,34 @@ type RunResult struct {
 	EndedAt time.Time `json:"ended_at"`        // when the run ended, or the run that decided the group's result
 }
 
-// SidecarFailure describes the first sidecar of a live task that is crash-looping, unhealthy or has failed
-// permanently. It returns "" if there is none.
-func (t Task) SidecarFailure() string {
+// FailingSidecar returns the first sidecar of a live task that is crash-looping, unhealthy or has failed permanently.
+func (t Task) FailingSidecar() (sidecar Process, ok bool) {
 	if t.State != "running" && t.State != "starting" {
-		return ""
+		return Process{}, false
 	}
 	for _, p := range t.Processes {
 		crashed := p.ExitCode == nil || *p.ExitCode != 0 // a periodic sidecar restarts after each success
-		switch {
-		case p.State == ProcessFailed:
-			return fmt.Sprintf("sidecar %s has failed: %s", p.Name, p.Message)
-		case p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts:
-			return fmt.Sprintf("sidecar %s is crash-looping (%d restarts): %s", p.Name, p.Restarts, p.Message)
-		case p.State == ProcessRunning && p.Check != "":
-			return fmt.Sprintf("sidecar %s is running, but %s", p.Name, p.CheckFailure())
+		isLooping := p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts
+		isUnhealthy := p.State == ProcessRunning && p.Check != ""
+		if p.State == ProcessFailed || isLooping || isUnhealthy {
+			return p, true
 		}
 	}
-	return ""
+	return Process{}, false
+}
+
+// SidecarFailure describes the result of FailingSidecar. It returns "" if there is none.
+func (t Task) SidecarFailure() string {
+	switch p, ok := t.FailingSidecar(); {
+	case !ok:
+		return ""
+	case p.State == ProcessFailed:
+		return fmt.Sprintf("sidecar %s has failed: %s", p.Name, p.Message)
+	case p.State == ProcessRestarting:
+		return fmt.Sprintf("sidecar %s is crash-looping (%d restarts): %s", p.Name, p.Restarts, p.Message)
+	default:
+		return fmt.Sprintf("sidecar %s is running, but %s", p.Name, p.CheckFailure())
+	}
 }
 
 // crashLoopRestarts is the number of restarts from which another crash of a sidecar counts as a loop.

@@ -5,7 +5,7 @@ var attentionEvents = kindTable{
 	doc: "Problems that need attention. `reason` is that of the job's `attention`. Without a job, `object` is the " +
 		"subject. Quarantines, repositories and deploy groups have separate events.",
 	always:    "reason",
-	sometimes: "job object task run deploy",
+	sometimes: "job object task run deploy diagnosis",
 	example:   EventData{Job: "shop/prod/db", Reason: string(AttentionTasksUnreachable)},
 	types: []typeRow{
 		{name: "raised", doc: "A problem has lasted for 15 seconds. There is one event for each job and reason.",

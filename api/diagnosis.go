@@ -18,6 +18,9 @@ type Diagnosis struct {
 // Headline returns the root cause, or the message if the scheduler is too old to send a diagnosis.
 func (a Attention) Headline() string { return cmp.Or(a.Diagnosis.Cause, a.Message) }
 
+// Headline returns the root cause, or the summary if there is no diagnosis.
+func (r PendingReason) Headline() string { return cmp.Or(r.Diagnosis.Cause, r.Summary) }
+
 // MergeByCause returns one problem for each subject and root cause, in the order of problems, which it does not change.
 // The first problem with a cause stands for the others, and gains their consequences and the references that it lacks.
 func MergeByCause(problems []Attention) []Attention {

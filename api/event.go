@@ -38,6 +38,8 @@ type EventData struct {
 	Message  string `json:"message,omitempty"`   // details of the event, for people
 	Actor    string `json:"actor,omitempty"`     // who caused the event; absent when nobody did
 	ExitCode *int32 `json:"exit_code,omitempty"` // exit code of the task's main process, once it has ended
+	// Root cause, consequence and next step, in events about a failed deploy or run, a failing job, or a problem.
+	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
 	// Resources that the run was started with, in place of its job's.
 	Resources *RunResources `json:"resources,omitempty"`
 	// ID of the deploy group, webhook, token or scheduler that the event is about.

@@ -109,7 +109,7 @@ var runEvents = kindTable{
 		"scheduled runs have none. `attempt` counts its tasks, and `task` is the latest. A run that was started " +
 		"with resources of its own has them in `resources`.",
 	always:    "job run deploy state",
-	sometimes: "task attempt reason resources",
+	sometimes: "task attempt reason resources diagnosis",
 	example: EventData{Job: "etl/prod/load", Run: "20261121T031136Z-000003", Deploy: 1, State: "active",
 		Task:    "yqly-000004",
 		Attempt: 1, Actor: "ann"},
@@ -198,7 +198,7 @@ var deployEvents = kindTable{
 		"for a later change such as a pause, the user " +
 		"who made it.",
 	always:    "job deploy state",
-	sometimes: "reason message",
+	sometimes: "reason message diagnosis",
 	example:   EventData{Job: "web/prod/hello", Deploy: 4, State: "in_progress", Message: "more memory", Actor: "ann"},
 	types: []typeRow{
 		{name: "started", doc: "The deploy began, and its spec is the job's current one."},
@@ -337,7 +337,7 @@ var jobEvents = kindTable{
 	doc: "Changes that users make to a job, other than deploys, and services that keep failing. " +
 		"`actor` is the user, or `perigee` for automatic changes.",
 	always:    "job",
-	sometimes: "reason message",
+	sometimes: "reason message diagnosis",
 	example:   EventData{Job: "web/prod/hello", Actor: "ann"},
 	types: []typeRow{
 		{name: "created", doc: "The job is new. Its first deploy follows."},

@@ -267,6 +267,8 @@ type PendingReason struct {
 	Fits    bool      `json:"fits,omitempty"`    // whether an agent offers enough, so that they only wait for their turn
 	// Up to ten jobs that hold a port or idle resources that the tasks need; only in the response for one job.
 	Holders []Holder `json:"holders,omitempty"`
+	// Root cause, consequence and next step; absent if `summary` says all, as when the tasks only wait for their turn.
+	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
 }
 
 // Holder is a job that holds resources of an agent.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -36,13 +37,13 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 			return
 		case group.End:
 			if g.rec.State == deployInProgress && next.State == deployFailed {
-				gs.editGroup(g).FailedJob = members[next.Member].Job
+				gs.recordFailedMember(g, next.Member)
 			}
 			gs.endGroup(g, next.State, next.Reason)
 			return
 		case group.RollBack:
 			gs.editGroup(g).Members[next.Member].Reason = members[next.Member].Latest.Reason
-			gs.editGroup(g).FailedJob = members[next.Member].Job
+			gs.recordFailedMember(g, next.Member)
 			gs.beginRollback(g, next.Reason)
 		default:
 			if next.Kind == group.Begin && gs.rejectInterruption(g.rec.Actor, members[next.Member].Job) != nil {
@@ -52,6 +53,18 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 				return
 			}
 			gs.changeMember(g, next)
+		}
+	}
+}
+
+// recordFailedMember records which job has failed a group, and the root cause of its deploy's failure.
+func (gs *groups) recordFailedMember(g *deployGroup, member int) {
+	rec := gs.editGroup(g)
+	m := rec.Members[member]
+	rec.FailedJob = m.Job
+	if j := gs.jobByKey[m.Job]; j != nil {
+		if d := j.deploy(m.Deploy); d != nil && d.rec.Failure != nil {
+			rec.Cause = diagnose.OfDeploy(d.rec, "").Cause
 		}
 	}
 }

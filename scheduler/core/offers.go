@@ -152,6 +152,9 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 		blocker = "waits until tasks of lower priority have stopped for it"
 	}
 	reason := o.placer.Explain(placing, blocker)
+	if blocker != "" && blocker == placing.OverBudgetReason() {
+		reason.Diagnosis = placing.DiagnoseBudget()
+	}
 	if wait := o.launchWaitReason(); wait != "" && blocker == "" && placement.MayFit(reason) {
 		reason.Summary = wait
 	}

@@ -44,7 +44,7 @@ func (c AttentionChange) isNew(open []string) bool {
 
 func (s *state) recordAttention(open *[]string, c AttentionChange) {
 	e := &record.Event{Job: c.Job, Reason: string(c.Reason), Message: validText(c.Message),
-		Task: c.Task, Run: c.Run, Deploy: c.Deploy}
+		Task: c.Task, Run: c.Run, Deploy: c.Deploy, Diagnosis: record.DiagnosisOf(c.Diagnosis)}
 	if c.Job == "" {
 		e.Object = c.Subject()
 	}

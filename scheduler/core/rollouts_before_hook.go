@@ -219,6 +219,7 @@ func (ro *rollouts) checkBeforeDeadline(r *rollout) {
 // failBefore ends a deploy that has touched no instance, unless it has to roll back those of an earlier one.
 func (ro *rollouts) failBefore(r *rollout, cause string) {
 	j, back := r.job, r.fallback()
+	ro.recordFailure(r.deploy, cause, ro.diagnoseBefore(r, cause))
 	cause += ro.interruptionNote(r)
 	if r.rec.Resumed && !j.rec.Paused {
 		ro.failAndPause(r, cause)
@@ -231,6 +232,7 @@ func (ro *rollouts) failBefore(r *rollout, cause string) {
 		ro.beginRollback(r, deployFailed, cause)
 		return
 	}
+	ro.recordConsequence(r.deploy, " before it touched any instance")
 	cause += "; no instance was touched"
 	if j.runsOtherVersions() {
 		cause += ": " + j.describeMix(int(j.rec.Instances))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -78,7 +79,7 @@ func (ro *rollouts) awaitAgents(r *rollout) {
 	case due > ro.now:
 		ro.touchAt(r.job, due)
 	default:
-		ro.failDeploy(r, ro.lacksAgents(r.job))
+		ro.failDeploy(r, ro.lacksAgents(r.job), api.Diagnosis{})
 	}
 }
 
@@ -121,7 +122,7 @@ func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
 	if failed+len(blocked) > r.policy.Failures.AtMost(n) || len(r.rec.Skipped)+len(blocked) > maxSkipped {
 		ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s; "+
 			"repair or drain such agents, or tolerate them with update.failures",
-			r.policy.Deadline, ro.describeBlocked(j, blocked)))
+			r.policy.Deadline, ro.describeBlocked(j, blocked)), ro.diagnoseStep(r, r.step(n)))
 		return
 	}
 	rec := ro.editRollout(r)
@@ -251,7 +252,7 @@ func (ro *rollouts) enforceLostAgents(r *rollout, n int) bool {
 	if r.rec.Paused || !r.hasLostTooManyAgents(n) {
 		return false
 	}
-	ro.failDeploy(r, r.lostAgentsNote()+", which is more than update.failures tolerates")
+	ro.failDeploy(r, r.lostAgentsNote()+", which is more than update.failures tolerates", api.Diagnosis{})
 	return true
 }
 

@@ -49,14 +49,19 @@ func lastFailure(r *rollout, instance uint32) string {
 	if problem := r.rec.SidecarFailures[instance]; problem != "" {
 		return problem
 	}
-	if t := r.job.slot(instance).onVersion(r.deploy.class.version()); t != nil && r.job.upstreams != nil &&
-		t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t) {
+	if r.isUnregistered(instance) {
 		return "its load balancer did not register it: " + r.job.upstreams.rec.LastResponse
 	}
 	if t := r.job.slot(instance).lastOn(r.deploy.class.version()); t != nil {
 		return t.rec.Message
 	}
 	return "its tasks are no longer kept"
+}
+
+// isUnregistered reports whether an instance's new task could serve, but its load balancer has not added it.
+func (r *rollout) isUnregistered(instance uint32) bool {
+	t := r.job.slot(instance).onVersion(r.deploy.class.version())
+	return t != nil && r.job.upstreams != nil && t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t)
 }
 
 // rollsBackOnFailure reports whether a failure rolls the instances back to an earlier deploy.

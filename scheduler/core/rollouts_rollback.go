@@ -21,9 +21,10 @@ func (ro *rollouts) noRollbackReason(d *deploy) string {
 	return "there is no earlier deploy to return to, so its instances stay as they are"
 }
 
-// failDeploy applies the job's failure policy to a failed deploy.
-func (ro *rollouts) failDeploy(r *rollout, cause string) {
+// failDeploy applies the job's failure policy to a failed deploy. root is zero if cause says all that is known.
+func (ro *rollouts) failDeploy(r *rollout, cause string, root api.Diagnosis) {
 	j, d := r.job, r.deploy
+	ro.recordFailure(d, cause, root)
 	switch {
 	case r.rec.Resumed:
 		ro.failAndPause(r, cause)
@@ -35,8 +36,10 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:
+		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+ro.noRollbackReason(d))
 	default:
+		ro.recordConsequence(d, ", and was not rolled back")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances)))
 	}
 }
@@ -48,6 +51,7 @@ func (ro *rollouts) failAndPause(r *rollout, cause string) {
 		ro.editJob(j).Deploy = prev.rec.Number
 		ro.restoreInstanceCount(r)
 	}
+	ro.recordConsequence(d, ", and the job is paused again")
 	ro.endDeploy(j, d, deployFailed, cause+"; the job is paused again")
 	ro.suspend(j, fmt.Sprintf("deploy %d failed", d.rec.Number), 0)
 	ro.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: j.rec.PauseReason, Actor: "perigee"})
@@ -192,6 +196,7 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	if wait == "" {
 		wait = ro.describeUnready(r, r.fallback().class.version(), n, ro.offers.explainTask)
 	}
+	ro.recordConsequence(r.deploy, fmt.Sprintf(", and its rollback to deploy %d made no progress", r.rec.Back))
 	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; the rollback to deploy %d made no progress for %s: %s",
 		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+wait, "; ")))
 }

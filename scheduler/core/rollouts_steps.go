@@ -48,7 +48,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.setPhase(r, phaseMoving)
 		if interrupted && step.Checks != nil && step.Checks.Healthy {
 			ro.failDeploy(r, fmt.Sprintf("%s: an instance stopped being ready during the bake: %s",
-				step.Label(), ro.notReadyReason(r, step)))
+				step.Label(), ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
 			return
 		}
 		ro.checkProgressDeadline(r, step)
@@ -58,7 +58,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	case n == 0: // nothing runs, so there is nothing to wait for
 		ro.completeStep(r, n, step.Last())
 	case r.lacksProof(step):
-		ro.failDeploy(r, ro.describeLackOfProof(r, step))
+		ro.failDeploy(r, ro.describeLackOfProof(r, step), ro.diagnoseStep(r, step))
 	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
 		(!step.Last() || ro.switchBalancer(r, n) && !ro.awaitTraffic(r)):
 		ro.completeStep(r, n, step.Last())
@@ -86,11 +86,11 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	}
 	if r.rec.FirstStableAt != 0 {
 		ro.failDeploy(r, fmt.Sprintf("%s: its instances did not stay ready for %s, even after another %s: %s",
-			step.Label(), step.Bake, r.policy.Deadline, ro.notReadyReason(r, step)))
+			step.Label(), step.Bake, r.policy.Deadline, ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
 		return
 	}
 	ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s",
-		r.policy.Deadline, ro.notReadyReason(r, step)))
+		r.policy.Deadline, ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
 }
 
 // checkBake reports whether the deploy step's instances have served for its bake time, and sets a timer if not.
@@ -132,7 +132,8 @@ func (ro *rollouts) checkGate(r *rollout, step steps.Step) bool {
 			msg = "it did not respond"
 		}
 		ro.failDeploy(r, fmt.Sprintf("%s: the gate %s did not pass within %s: %s",
-			step.Label(), gate.URL, gate.Deadline, msg))
+			step.Label(), gate.URL, gate.Deadline, msg),
+			r.diagnoseGate(fmt.Sprintf("The gate did not pass within %s", gate.Deadline), msg))
 		return false
 	}
 	ro.touchAt(r.job, deadline)
@@ -174,7 +175,8 @@ func (ro *rollouts) handleGateResponse(e GateResponse) {
 		if msg == "" {
 			msg = "it gave no reason"
 		}
-		ro.failDeploy(r, fmt.Sprintf("%s: the gate responded with stop: %s", r.step(int(j.rec.Instances)).Label(), msg))
+		ro.failDeploy(r, fmt.Sprintf("%s: the gate responded with stop: %s", r.step(int(j.rec.Instances)).Label(), msg),
+			r.diagnoseGate("The gate stopped the deploy", msg))
 	default:
 		if r.rec.GateResponse != msg {
 			ro.editRollout(r).GateResponse = msg

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -16,9 +17,14 @@ func (sv *services) checkFailing(j *job, next *record.Task, last *task) {
 		return
 	}
 	sv.editJob(j).Failing = true
+	failure := diagnose.OfEnded(last.rec)
+	if failure.Cause != "" {
+		failure.Consequence = diagnose.KeepsFailing
+	}
 	sv.emit(&record.Event{Type: "job.failing", Job: j.rec.Key, Deploy: last.rec.Deploy,
 		Reason: fmt.Sprintf("instance %d failed %d times in a row: %s",
-			next.Instance, next.QuickFailures, last.rec.Message)})
+			next.Instance, next.QuickFailures, last.rec.Message),
+		Diagnosis: record.DiagnosisOf(failure)})
 }
 
 // checkRecovered emits job.recovered when all instances of a failing service serve, and the ones that had failed have

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -77,7 +79,19 @@ func (s *state) emitRunEvent(r *run, typ string) {
 	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,
 		Workflow: owner, Date: date, Resources: rec.Resources,
 		State: record.StateName(rec.State), Reason: rec.Reason, Task: id, Attempt: attempt,
-		Actor: cmp.Or(s.actor, rec.RequestedBy)})
+		Actor: cmp.Or(s.actor, rec.RequestedBy), Diagnosis: s.diagnoseRunEvent(r, typ, date)})
+}
+
+// diagnoseRunEvent returns nil, except for the failure of a run that has no parent to report it.
+func (s *state) diagnoseRunEvent(r *run, typ, date string) *record.Diagnosis {
+	if typ != "run.failed" || r.rec.Parent != nil {
+		return nil
+	}
+	root := diagnose.OfRun(r.rec, recordOf(s.taskByID[r.rec.Task]))
+	if r.job.kind() == api.KindWorkflow {
+		root = diagnose.OfWorkflowRun(r.rec, nil)
+	}
+	return record.DiagnosisOf(diagnose.Because(root, diagnose.RunFailed(r.rec.Id, date)))
 }
 
 func (s *state) emitDeploy(j *job, d *deploy, typ, reason string) {
@@ -86,7 +100,19 @@ func (s *state) emitDeploy(j *job, d *deploy, typ, reason string) {
 		actor = cmp.Or(s.actor, actor) // another user may have paused, cancelled or promoted it
 	}
 	s.emit(&record.Event{Type: typ, Job: j.rec.Key, Deploy: d.rec.Number, State: record.StateName(d.rec.State),
-		Reason: reason, Message: d.rec.Message, Actor: actor, Workflow: j.rec.Workflow})
+		Reason: reason, Message: d.rec.Message, Actor: actor, Workflow: j.rec.Workflow,
+		Diagnosis: diagnoseDeployEvent(j, d, typ)})
+}
+
+// diagnoseDeployEvent returns nil, except for the events that report a failure.
+func diagnoseDeployEvent(j *job, d *deploy, typ string) *record.Diagnosis {
+	switch typ {
+	case "deploy.failed", "deploy.rolling_back", "deploy.rolled_back":
+		return record.DiagnosisOf(diagnose.OfDeploy(d.rec, ""))
+	case "deploy.paused":
+		return record.DiagnosisOf(diagnose.OfDeploy(d.rec, steps.PausedByFailure(j.rollout.rec)))
+	}
+	return nil
 }
 
 func (s *state) emitGroup(g *deployGroup, typ, reason string) {

@@ -48,7 +48,7 @@ func testImpacts_OutagesComeFirst(t *testing.T) {
 		"a/prod/report failed_run 0/0 run_failed",
 	}, w.impacts())
 	s := read[api.Summary](w, "/v1/summary")
-	require.Contains(t, s.Impacts[0].Cause.Message, "instance 0 is pending: fits on none")
+	require.Contains(t, s.Impacts[0].Cause.Message, "instance 0 is pending: does not fit on the only agent")
 	require.Equal(t, []api.ImpactCount{
 		{Level: api.ImpactDown, Total: 2, Production: 1}, {Level: api.ImpactFailedRun, Total: 1, Production: 1},
 	}, s.ImpactCounts)

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/staleness"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
@@ -21,6 +22,7 @@ func (s *handlerDeps) apiDeploy(
 	v *engine.View, d *record.Deploy, r *record.Job, tasks attention.TaskCounts,
 ) api.Deploy {
 	out := deployOf(d)
+	out.Diagnosis = attention.OfDeploy(v, d)
 	p := s.specs.Get(d)
 	if p == nil || p.Spec.Kind != api.KindService {
 		return out
@@ -44,7 +46,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
 		CreatedAt: millis(d.CreatedAt), EndedAt: record.OptionalTime(d.EndedAt), Signatures: resolve.Signatures(d),
 		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d), HealthSkipped: d.HealthSkipped,
-		Secrets: d.Secrets, EndedBy: d.EndedBy, Diagnosis: attention.OfDeploy(d),
+		Secrets: d.Secrets, EndedBy: d.EndedBy, Diagnosis: diagnose.OfDeploy(d, ""),
 	}
 }
 

@@ -30,7 +30,10 @@ func testAttention_Checks(t *testing.T) {
 	}
 	require.Empty(t, report(14, "refused"), "it is starting")
 	require.Equal(t, []api.Attention{{Reason: api.AttentionCheckFailing, Job: job, Task: task.ID,
-		Message: "task " + task.ID + ": its readiness check fails (at least 15 times in a row): refused"}},
+		Message: "task " + task.ID + ": its readiness check fails (at least 15 times in a row): refused",
+		Diagnosis: api.Diagnosis{Cause: "The readiness check fails: refused.", Consequence: "1 task is not ready.",
+			NextStep: "Read the task's output, and fix the program or its readiness check.",
+			Command:  "perigee logs " + task.ID}}},
 		report(15, "refused"))
 	require.Empty(t, report(0, ""))
 	require.Len(t, report(1, "refused"), 1, "it has been ready")

@@ -23,6 +23,9 @@ func (w *world) attention(job string) []api.Attention {
 	all := read[api.Job](w, "/v1/jobs/"+job).Attention
 	require.Equal(w, all, read[api.Summary](w, "/v1/summary").Attention)
 	require.Len(w, read[api.Page[api.Job]](w, "/v1/jobs?attention=true&workflow=none").Items, min(len(all), 1))
+	for _, a := range all {
+		requireDiagnosis(w, a.Diagnosis)
+	}
 	return all
 }
 
@@ -130,7 +133,10 @@ func testAttention_Sidecar(t *testing.T) {
 	require.Empty(t, report(api.ProcessRestarting, 0, 1), "a single crash")
 	require.Empty(t, report(api.ProcessRestarting, 3, 0), "periodic work")
 	require.Equal(t, []api.Attention{{Reason: api.AttentionSidecarFailing, Job: job, Task: task,
-		Message: "sidecar shipper is crash-looping (4 restarts): no route"}}, report(api.ProcessRestarting, 4, 1))
+		Message: "sidecar shipper is crash-looping (4 restarts): no route", Diagnosis: api.Diagnosis{
+			Cause: "Sidecar `shipper` exited with status 1.", Consequence: "The task runs without a working sidecar.",
+			NextStep: "Read the sidecar's output, and fix the error.", Command: "perigee logs " + task + " --process shipper",
+		}}}, report(api.ProcessRestarting, 4, 1))
 	require.Empty(t, report(api.ProcessRunning, 5, 1))
 }
 

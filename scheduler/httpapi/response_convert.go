@@ -249,6 +249,7 @@ func (s *handlerDeps) apiEvent(c *caller, p engine.Published) api.Event {
 		e.Data.Message = c.hideTasks(preempts(), e.Data.Message)
 	}
 	e.Data.Message, e.Data.Reason = c.withoutPreemptor(e.Data.Message), c.withoutPreemptor(e.Data.Reason)
+	e.Data.Diagnosis.Cause = c.withoutPreemptor(e.Data.Diagnosis.Cause)
 	return e
 }
 

@@ -2438,6 +2438,7 @@ type Deploy struct {
 	HealthSkipped bool              `protobuf:"varint,27,opt,name=health_skipped,proto3" json:"health_skipped,omitempty"`                                                                                  // the job ignored its checks at some time during the rollout
 	EndedBy       string            `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`                                                                                              // the person who cancelled it or reversed its rollout
 	Origin        uint32            `protobuf:"varint,160,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                                 // of a bounce, or a change of secrets only: the deploy that brought its spec
+	Failure       *DeployFailure    `protobuf:"bytes,210,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                                // its last failure; unset if it had none, or an earlier version has failed it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2645,6 +2646,13 @@ func (x *Deploy) GetOrigin() uint32 {
 		return x.Origin
 	}
 	return 0
+}
+
+func (x *Deploy) GetFailure() *DeployFailure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
 }
 
 // BeforeRun is a deploy's run of update.before. It outlasts the record of the run.
@@ -3180,6 +3188,7 @@ type Group struct {
 	Actor         string                 `protobuf:"bytes,11,opt,name=actor,proto3" json:"actor,omitempty"`
 	FailedJob     string                 `protobuf:"bytes,170,opt,name=failed_job,proto3" json:"failed_job,omitempty"` // the member that has failed the group; "" if none has
 	Resolved      bool                   `protobuf:"varint,171,opt,name=resolved,proto3" json:"resolved,omitempty"`    // something was submitted for a member after the group had failed
+	Cause         string                 `protobuf:"bytes,210,opt,name=cause,proto3" json:"cause,omitempty"`           // of the failure of failed_job's deploy, which the group may remove; "" if that is unknown
 	EndedBy       string                 `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`     // the person who cancelled it, or ended its deploy in progress
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3304,6 +3313,13 @@ func (x *Group) GetResolved() bool {
 		return x.Resolved
 	}
 	return false
+}
+
+func (x *Group) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
 }
 
 func (x *Group) GetEndedBy() string {
@@ -5945,10 +5961,11 @@ type Event struct {
 	// Jobs of a deploy group; or the team of a webhook, and its pattern of jobs. They decide who may see an
 	// event that is about no single job.
 	About         []string      `protobuf:"bytes,19,rep,name=about,proto3" json:"about,omitempty"`
-	Workflow      string        `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"`   // set if the run or deploy is part of a run or deploy of this workflow
-	Date          string        `protobuf:"bytes,71,opt,name=date,proto3" json:"date,omitempty"`           // of a workflow's run that has ended, for notifications
-	Resources     *RunResources `protobuf:"bytes,72,opt,name=resources,proto3" json:"resources,omitempty"` // of a run that has its own
-	Exited        bool          `protobuf:"varint,73,opt,name=exited,proto3" json:"exited,omitempty"`      // exit_code is valid even if it is 0
+	Workflow      string        `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"`    // set if the run or deploy is part of a run or deploy of this workflow
+	Date          string        `protobuf:"bytes,71,opt,name=date,proto3" json:"date,omitempty"`            // of a workflow's run that has ended, for notifications
+	Resources     *RunResources `protobuf:"bytes,72,opt,name=resources,proto3" json:"resources,omitempty"`  // of a run that has its own
+	Exited        bool          `protobuf:"varint,73,opt,name=exited,proto3" json:"exited,omitempty"`       // exit_code is valid even if it is 0
+	Diagnosis     *Diagnosis    `protobuf:"bytes,210,opt,name=diagnosis,proto3" json:"diagnosis,omitempty"` // of a failure or problem
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6142,6 +6159,13 @@ func (x *Event) GetExited() bool {
 		return x.Exited
 	}
 	return false
+}
+
+func (x *Event) GetDiagnosis() *Diagnosis {
+	if x != nil {
+		return x.Diagnosis
+	}
+	return nil
 }
 
 // Audit records who requested a write, how, and what it changed.
@@ -6388,7 +6412,7 @@ var File_scheduler_record_record_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
+	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a scheduler/record/diagnosis.proto\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1c\n" +
@@ -6566,7 +6590,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\x90\b\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\xcd\b\n" +
 	"\x06Deploy\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
@@ -6599,7 +6623,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06before\x18\x1a \x01(\v2\x1c.perigee.record.v1.BeforeRunR\x06before\x12&\n" +
 	"\x0ehealth_skipped\x18\x1b \x01(\bR\x0ehealth_skipped\x12\x1b\n" +
 	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x12\x17\n" +
-	"\x06origin\x18\xa0\x01 \x01(\rR\x06origin\x1a8\n" +
+	"\x06origin\x18\xa0\x01 \x01(\rR\x06origin\x12;\n" +
+	"\afailure\x18\xd2\x01 \x01(\v2 .perigee.record.v1.DeployFailureR\afailure\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -6685,7 +6710,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
-	"\x10_instances_after\"\x8d\x04\n" +
+	"\x10_instances_after\"\xa4\x04\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -6704,7 +6729,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"failed_job\x18\xaa\x01 \x01(\tR\n" +
 	"failed_job\x12\x1b\n" +
-	"\bresolved\x18\xab\x01 \x01(\bR\bresolved\x12\x1b\n" +
+	"\bresolved\x18\xab\x01 \x01(\bR\bresolved\x12\x15\n" +
+	"\x05cause\x18\xd2\x01 \x01(\tR\x05cause\x12\x1b\n" +
 	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
@@ -7031,7 +7057,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fIdempotentReply\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"\xd2\x04\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\x8f\x05\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x10\n" +
@@ -7056,7 +7082,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bworkflow\x18F \x01(\tR\bworkflow\x12\x12\n" +
 	"\x04date\x18G \x01(\tR\x04date\x12=\n" +
 	"\tresources\x18H \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
-	"\x06exited\x18I \x01(\bR\x06exited\"\xa3\x01\n" +
+	"\x06exited\x18I \x01(\bR\x06exited\x12;\n" +
+	"\tdiagnosis\x18\xd2\x01 \x01(\v2\x1c.perigee.record.v1.DiagnosisR\tdiagnosis\"\xa3\x01\n" +
 	"\x05Audit\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x12\n" +
@@ -7248,7 +7275,9 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Restored)(nil),        // 68: perigee.record.v1.Restored
 	(*Trust)(nil),           // 69: perigee.record.v1.Trust
 	(*Results)(nil),         // 70: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 71: perigee.record.v1.ArtifactMethod
+	(*DeployFailure)(nil),   // 71: perigee.record.v1.DeployFailure
+	(ArtifactMethod)(0),     // 72: perigee.record.v1.ArtifactMethod
+	(*Diagnosis)(nil),       // 73: perigee.record.v1.Diagnosis
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
@@ -7278,55 +7307,57 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	57, // 24: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
 	58, // 25: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
 	29, // 26: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 27: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 28: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	59, // 29: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	60, // 30: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 31: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	61, // 32: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	23, // 33: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	22, // 34: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 35: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	32, // 36: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	62, // 37: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	63, // 38: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	23, // 39: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 40: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	64, // 41: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	65, // 42: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	36, // 43: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	41, // 44: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	42, // 45: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	37, // 46: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	35, // 47: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
-	38, // 48: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 49: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	39, // 50: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	40, // 51: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 52: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	43, // 53: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 54: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 55: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	66, // 56: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	52, // 57: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	48, // 58: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 59: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	71, // 60: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	46, // 61: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	48, // 62: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 63: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	51, // 64: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	36, // 65: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	53, // 66: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	67, // 67: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	20, // 68: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	19, // 69: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	33, // 70: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	71, // 27: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
+	5,  // 28: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 29: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	59, // 30: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	60, // 31: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 32: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	61, // 33: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	23, // 34: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	22, // 35: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 36: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	32, // 37: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	62, // 38: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	63, // 39: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	23, // 40: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 41: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	64, // 42: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	65, // 43: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	36, // 44: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	41, // 45: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	42, // 46: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	37, // 47: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	35, // 48: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
+	38, // 49: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 50: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	39, // 51: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	40, // 52: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 53: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	43, // 54: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 55: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	8,  // 56: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	66, // 57: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	52, // 58: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	48, // 59: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 60: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	72, // 61: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	46, // 62: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	48, // 63: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 64: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	51, // 65: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	36, // 66: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	73, // 67: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
+	53, // 68: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	67, // 69: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	20, // 70: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	19, // 71: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	33, // 72: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -7335,6 +7366,7 @@ func file_scheduler_record_record_proto_init() {
 		return
 	}
 	file_scheduler_record_agent_proto_init()
+	file_scheduler_record_diagnosis_proto_init()
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[5].OneofWrappers = []any{}

@@ -19,6 +19,9 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 		return reason
 	case len(p.agents) == 0:
 		reason.Summary = "Mesos offers no agents to this framework"
+		reason.Diagnosis = api.Diagnosis{Cause: "Mesos offers no agents to Perigee.", Consequence: StaysPending,
+			NextStep: "Ask an operator to check the agents, and Perigee's role in Mesos.",
+			Command:  "perigee agent list"}
 		return reason
 	}
 	switch l := p.laneOf(cl); {
@@ -76,7 +79,11 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	}
 	if q := p.exceededQuota(cl.need); q != nil && counts[fits] == 0 {
 		reason.Summary, reason.Refused = q.describe(cl.need), nil
+		reason.Diagnosis = q.diagnose(cl.Job)
 		return reason
+	}
+	if mayFitSoon := counts[fits]+counts[byOffer]+counts[byStarts] > 0; !mayFitSoon && len(reason.Refused) > 0 {
+		reason.Diagnosis = p.diagnoseRefusals(cl, &counts)
 	}
 	if nearest != nil {
 		f, _ := cl.wouldReject(nearest)
@@ -165,6 +172,10 @@ const WaitsForTurn = "queued for placement"
 func summary(r api.PendingReason, fit int) string {
 	if fit > 0 {
 		return WaitsForTurn
+	}
+	if r.Agents == 1 && len(r.Refused) == 1 {
+		only := r.Refused[0]
+		return fmt.Sprintf("does not fit on the only agent: %s (%s)", filterLabel(only.Filter), only.Detail)
 	}
 	parts := make([]string, len(r.Refused))
 	for i, f := range r.Refused {

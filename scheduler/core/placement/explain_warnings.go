@@ -2,7 +2,6 @@ package placement
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -18,19 +17,27 @@ func (p *Placer) Warnings(cl *Class) []string {
 		return nil
 	case len(totals) == 0:
 		return []string{
-			fmt.Sprintf("none of the %d known agents can run this: %s%s",
-				len(p.agents), cl.detail(byConstraint, 0), p.misspellingHint(cl)),
+			fmt.Sprintf("%s run this: %s%s",
+				p.noAgentCan(), cl.detail(byConstraint, 0), p.misspellingHint(cl)),
 		}
 	case !anyCovers(totals, cl.need):
-		return []string{fmt.Sprintf("none of the %d known agents can run this, even when idle: %s",
-			len(p.agents), p.shortage(cl.need, totals))}
+		return []string{fmt.Sprintf("%s run this, even when idle: %s",
+			p.noAgentCan(), p.shortage(cl.need, totals))}
 	}
 	// A run need not request the maximum of all resources at once.
 	if short := p.shortages(largest, totals); short != "" {
-		return []string{fmt.Sprintf("none of the %d known agents can give a run all of resources.max, even when "+
-			"idle: %s", len(p.agents), short)}
+		return []string{fmt.Sprintf("%s give a run all of resources.max, even when idle: %s",
+			p.noAgentCan(), short)}
 	}
 	return nil
+}
+
+// noAgentCan returns the start of a warning, which a verb follows.
+func (p *Placer) noAgentCan() string {
+	if len(p.agents) == 1 {
+		return "the only known agent cannot"
+	}
+	return fmt.Sprintf("none of the %d known agents can", len(p.agents))
 }
 
 // misspellingHint returns a suffix for a reason if a class names an attribute that no agent has, and some agent has a
@@ -43,19 +50,11 @@ func (p *Placer) misspellingHint(cl *Class) string {
 	for _, l := range cl.limits {
 		wanted = append(wanted, l.attribute)
 	}
-	unknown := slices.DeleteFunc(wanted, func(name string) bool {
-		return slices.ContainsFunc(p.all, func(a *agent) bool { return a.has(name) })
-	})
+	unknown := slices.DeleteFunc(wanted, p.hasAttribute)
 	if len(unknown) == 0 {
 		return ""
 	}
-	known := map[string]bool{"host": true}
-	for _, a := range p.all {
-		for _, attribute := range a.attributes {
-			known[attribute.Name] = true
-		}
-	}
-	names := slices.Sorted(maps.Keys(known))
+	names := p.attributeNames()
 	for _, name := range unknown {
 		if similar := nearest.Name(name, names); similar != "" {
 			return fmt.Sprintf("; no agent has the attribute %s: did you mean %s?", name, similar)

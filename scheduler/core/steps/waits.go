@@ -135,6 +135,9 @@ func (i Instance) WaitReason() string {
 		return strings.TrimSuffix(fmt.Sprintf("instance %d is unhealthy: %s", i.Number, t.Message), ": ")
 	case t.State == record.TaskState_TASK_STATE_RUNNING && t.Check != "":
 		return fmt.Sprintf("instance %d is running, but its health check fails: %s", i.Number, t.Check)
+	case t.State == record.TaskState_TASK_STATE_RUNNING && !t.Ready:
+		return strings.TrimSuffix(fmt.Sprintf("instance %d is running, but is not ready yet: %s", i.Number, t.Message),
+			": ")
 	}
 	return strings.TrimSuffix(fmt.Sprintf("instance %d is %s: %s", i.Number, record.StateName(t.State), t.Message),
 		": ")

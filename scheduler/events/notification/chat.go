@@ -11,6 +11,9 @@ func (m *Message) Text() string {
 		if len(m.Items) > 1 || m.Rest != "" {
 			b.WriteString(i.Title + "\n")
 		}
+		for _, line := range i.Advice {
+			b.WriteString(line + "\n")
+		}
 		b.WriteString(i.Detail + "\n")
 		if i.Link != "" {
 			b.WriteString(i.Link + "\n")
@@ -105,6 +108,9 @@ func (m *Message) ForTeams() Teams {
 				to = &a
 			}
 			line("", i.Title, to)
+		}
+		for _, text := range i.Advice {
+			line("", text, nil)
 		}
 		line("", i.Detail, nil)
 	}

@@ -37,6 +37,7 @@ type Message struct {
 // Item describes one event.
 type Item struct {
 	Title  string
+	Advice []string // lines with the consequence, the next step and its command; none without a diagnosis
 	Detail string
 	Link   string // page of the event's subject; "" if there is none
 }
@@ -68,21 +69,28 @@ func Compose(events []*record.Event, more Counts, site string) Message {
 		}
 	}
 	var m Message
+	isSingle := len(events) == 1 && len(more) == 0
+	headline := ""
+	if !isSingle && len(more) == 0 {
+		headline = sharedCause(events)
+	}
 	for i, e := range events {
 		count(e.Type, 1, i < maxItems)
 		if i < maxItems {
-			m.Items = append(m.Items, describe(e, site))
+			m.Items = append(m.Items, describe(e, events[:i], headline != "", site))
 		}
 	}
 	for _, typ := range slices.Sorted(maps.Keys(more)) {
 		count(typ, more[typ], false)
 	}
-	if len(events) == 1 && len(more) == 0 {
+	if isSingle {
 		m.Title = m.Items[0].Title
 		return m
 	}
 	m.Title = all.format(order)
-	if cause := sharedReason(events); cause != "" && len(order) == 1 {
+	if headline != "" {
+		m.Title = plain.OneLine(joinNonEmpty(": ", sharedJob(events), headline), maxTitle) + " (" + m.Title + ")"
+	} else if cause := sharedReason(events); cause != "" && len(order) == 1 && events[0].Diagnosis == nil {
 		m.Title = plain.OneLine(m.Title+": "+cause, maxTitle)
 	}
 	if len(rest) > 0 {
@@ -106,12 +114,36 @@ func (c Counts) format(order []string) string {
 	return strings.Join(parts, ", ")
 }
 
-func describe(e *record.Event, site string) Item {
-	title, cause := joinNonEmpty(": ", cmp.Or(e.Job, e.Object, e.Host), phraseOf(e.Type).titleFor(e)), reason(e)
+// describe returns the item for an event. It leaves out a root cause that the message's title or the item of an earlier
+// event has.
+func describe(e *record.Event, earlier []*record.Event, isCauseInTitle bool, site string) Item {
+	subject := cmp.Or(e.Job, e.Object, e.Host)
+	title, cause := joinNonEmpty(": ", subject, phraseOf(e.Type).titleFor(e)), reason(e)
 	if e.Date != "" {
 		title += " (" + e.Date + ")"
 	}
-	item := Item{Title: plain.OneLine(joinNonEmpty(": ", title, cause), maxTitle), Link: link(e, site)}
+	item := Item{Link: link(e, site)}
+	if d := e.Diagnosis; d != nil {
+		hasCause := func(other *record.Event) bool { return other.Diagnosis.GetCause() == d.Cause }
+		first := slices.IndexFunc(earlier, hasCause)
+		nextStep := ""
+		if first < 0 {
+			nextStep = d.NextStep
+		}
+		switch {
+		case isCauseInTitle:
+			cause = ""
+		case first >= 0:
+			cause = "same cause as " + cmp.Or(earlier[first].Job, earlier[first].Object) + " above"
+		default:
+			title, cause = subject, d.Cause
+		}
+		item.Advice = []string{plain.OneLine(joinNonEmpty(" ", d.Consequence, nextStep), maxText)}
+		if d.Command != "" {
+			item.Advice = append(item.Advice, plain.OneLine(d.Command, maxText))
+		}
+	}
+	item.Title = plain.OneLine(joinNonEmpty(": ", title, cause), maxTitle)
 	detail := time.UnixMilli(e.At).UTC().Format("2006-01-02 15:04:05 UTC")
 	if e.Actor != "" {
 		detail += ", by " + e.Actor
@@ -124,6 +156,24 @@ func describe(e *record.Event, site string) Item {
 	}
 	item.Detail = plain.OneLine(detail, maxText)
 	return item
+}
+
+// sharedCause returns the root cause of all events, or "" if they have none in common, or it does not fit a title.
+func sharedCause(events []*record.Event) string {
+	cause := events[0].Diagnosis.GetCause()
+	differs := func(e *record.Event) bool { return e.Diagnosis.GetCause() != cause }
+	if slices.ContainsFunc(events, differs) || len(events[0].Job+": "+cause) > maxTitle {
+		return ""
+	}
+	return cause
+}
+
+// sharedJob returns the job of all events, or "".
+func sharedJob(events []*record.Event) string {
+	if slices.ContainsFunc(events, func(e *record.Event) bool { return e.Job != events[0].Job }) {
+		return ""
+	}
+	return events[0].Job
 }
 
 // reason returns the human-readable cause of an event. For tasks, Reason is a machine-readable code; for deploys,

@@ -106,3 +106,36 @@ func TestCompose_IsDeterministic(t *testing.T) {
 		require.Equal(t, Compose(events, more, site), Compose(events, more, site))
 	}
 }
+
+func diagnosedDeploy(job, cause string) *record.Event {
+	e := failedDeploy(job, "no instance became ready: "+cause)
+	e.Diagnosis = &record.Diagnosis{
+		Cause: cause, Consequence: "Deploy 42 failed.", NextStep: "Fix it.", Command: "perigee explain " + job,
+	}
+	return e
+}
+
+func TestCompose_LeadsWithTheCause(t *testing.T) {
+	t.Parallel()
+	m := Compose([]*record.Event{diagnosedDeploy("shop/prod/a", "No agent has the attribute `rak`.")}, nil, site)
+	require.Equal(t, "shop/prod/a: No agent has the attribute `rak`.", m.Title)
+	require.Equal(t, `Deploy 42 failed. Fix it.
+perigee explain shop/prod/a
+2025-12-02 03:00:00 UTC, by ann: release 12
+https://perigee.example.com/ui/jobs/shop/prod/a/deploys/42
+`, m.Text())
+}
+
+func TestCompose_ShowsACauseOnce(t *testing.T) {
+	t.Parallel()
+	events := []*record.Event{diagnosedDeploy("shop/prod/a", "No rack."), diagnosedDeploy("shop/prod/b", "No rack.")}
+	m := Compose(events, nil, site)
+	require.Equal(t, "No rack. (2 deploys failed)", m.Title)
+	require.NotContains(t, m.Text(), "No rack")
+
+	m = Compose(append(events, diagnosedDeploy("shop/prod/c", "No memory.")), nil, site)
+	require.Equal(t, "3 deploys failed", m.Title)
+	require.Equal(t, "shop/prod/a: No rack.", m.Items[0].Title)
+	require.Equal(t, "shop/prod/b: deploy 42 failed: same cause as shop/prod/a above", m.Items[1].Title)
+	require.Equal(t, "shop/prod/c: No memory.", m.Items[2].Title)
+}

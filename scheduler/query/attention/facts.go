@@ -55,6 +55,7 @@ type Facts struct {
 	Quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
 	sourceProblems            []api.Attention
+	teardownProblems          []api.Attention
 	credentials               credentialFacts
 
 	// Builds caches the job's builds. The first reader that needs them stores them.
@@ -131,7 +132,8 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	}
 	f.State = jobState(r, latest, f)
 	f.Latest, f.Quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
-	f.taskProblems, f.runProblems = taskProblems(v, r, f.Tasks.Counts, failingSidecar), runProblems(r, blocked)
+	f.taskProblems = taskProblems(v, r, f.Tasks.Counts, failingSidecar)
+	f.runProblems, f.teardownProblems = runProblems(v, r, f.Kind, blocked), teardownProblems(v, r)
 	f.taskProblems = append(f.taskProblems, checks.problems()...)
 	f.sourceProblems = sources.Attention(v, s.Specs, r)
 	if f.Kind == api.KindCron {

@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -15,6 +16,8 @@ type shortage struct {
 	instance    uint32       // the one that has not served for longest
 	task        *record.Task // a live task of that instance, or nil
 	hasServed   bool         // one of them has been ready before
+	// missing has the tasks of the first ones.
+	missing []diagnose.Instance
 }
 
 // instanceTasks summarizes the tasks of one instance.
@@ -22,7 +25,8 @@ type instanceTasks struct {
 	serves, wasReady bool
 	waiting          *record.Task // the one that has waited longest to serve
 	stopping         *record.Task
-	unreadyAt        int64 // when the last of them stopped serving
+	ended            *record.Task // the one that ended last
+	unreadyAt        int64        // when the last of them stopped serving
 }
 
 // unreadySince returns since when an instance of a job has not served.
@@ -34,6 +38,15 @@ func (in instanceTasks) unreadySince(r *record.Job) int64 {
 		return max(in.unreadyAt, in.stopping.UnreadySince())
 	}
 	return max(in.unreadyAt, r.CreatedAt, r.UpdatedAt) // a scale or resume may have just added it
+}
+
+// evidence returns the tasks that may show why the instance does not serve.
+func (in instanceTasks) evidence() diagnose.Instance {
+	i := diagnose.Instance{Live: cmp.Or(in.waiting, in.stopping)}
+	if i.Live == nil || i.Live.Deploy == in.ended.GetDeploy() { // another version's failure explains nothing
+		i.Ended = in.ended
+	}
+	return i
 }
 
 func shortageOf(v *engine.View, r *record.Job) (out shortage) {
@@ -48,6 +61,9 @@ func shortageOf(v *engine.View, r *record.Job) (out shortage) {
 		case t.State.Terminal():
 			hasCrashed := t.ReadyAt != 0 && t.StopAt == 0
 			out.hasServed = out.hasServed || hasCrashed
+			if t.EndedAt >= in.ended.GetEndedAt() {
+				in.ended = t
+			}
 		case t.StopAt != 0:
 			in.stopping = t
 		case in.waiting == nil || t.UnreadySince() < in.waiting.UnreadySince():
@@ -61,6 +77,9 @@ func shortageOf(v *engine.View, r *record.Job) (out shortage) {
 		in := instances[number]
 		if in.serves {
 			continue
+		}
+		if len(out.missing) < diagnose.MaxEvidence {
+			out.missing = append(out.missing, in.evidence())
 		}
 		since := in.unreadySince(r)
 		if out.first == 0 || since < out.first {

@@ -34,8 +34,7 @@ func JobImpact(v *engine.View, r *record.Job, f *Facts, problems []api.Attention
 			out.Level, out.Cause, out.Since = level, a, a.At
 		}
 	}
-	causes := api.MergeByCause(problems)
-	out.MoreCauses = len(causes) - 1
+	out.MoreCauses = len(api.MergeByCause(problems)) - 1
 	isBetweenCrashes := out.Cause.Reason == api.AttentionTasksFailing && f.afterCrashes.GetUnreadyAt() != 0
 	switch {
 	case f.shortage.first == 0 && isBetweenCrashes:

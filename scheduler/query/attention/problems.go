@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -34,17 +35,16 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		all = append(all, deployProblems(v, r.Intent, f.Latest, now)...)
 		all = append(all, f.sourceProblems...)
 		all = append(all, autoscaleProblems(r)...)
-		all = append(all, teardownProblems(r)...)
+		all = append(all, f.teardownProblems...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
 		all = append(all, s.marathonProblems(r.Key)...)
 	} else {
 		all = append(all, dependencyProblems(v, r, f, time.Now())...)
-		all = append(all, teardownProblems(r)...)
+		all = append(all, f.teardownProblems...)
 	}
 	for i := range all {
 		all[i].Job = r.Key
-		all[i].Diagnosis = roughDiagnosis(all[i].Message, r.Key)
 	}
 	return all
 }
@@ -73,6 +73,7 @@ func (s *Finder) workflowTaskProblems(v *engine.View, workflow string) (all []ap
 		for _, a := range append(dependencyProblems(v, r, f, now), f.currentTaskProblems(v, now)...) {
 			if !seen[a.Reason] {
 				seen[a.Reason], a.Message = true, task+": "+a.Message
+				a.Diagnosis = diagnose.Within("task `"+task+"`", a.Diagnosis)
 				all = append(all, a)
 			}
 		}
@@ -90,7 +91,12 @@ func (s *Finder) marathonProblems(job string) []api.Attention {
 	if problem == "" {
 		return nil
 	}
-	return []api.Attention{{Reason: api.AttentionUnlisted, Message: Message("Marathon's API", problem)}}
+	return []api.Attention{{Reason: api.AttentionUnlisted, Message: Message("Marathon's API", problem),
+		Diagnosis: api.Diagnosis{
+			Cause:       diagnose.Detailed("Marathon's API does not list the service as its labels ask", problem),
+			Consequence: "Routers that read that API may send it no traffic.",
+			NextStep:    "Correct the job's labels or ports, and deploy again.",
+		}}}
 }
 
 func autoscaleProblems(r *record.Job) []api.Attention {
@@ -99,7 +105,23 @@ func autoscaleProblems(r *record.Job) []api.Attention {
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionAutoscaleFailing,
-		Message: Message("autoscaling lacks data, and does not scale down", problem)}}
+		Message: Message("autoscaling lacks data, and does not scale down", problem),
+		Diagnosis: api.Diagnosis{
+			Cause:       diagnose.Detailed("Autoscaling lacks data", problem),
+			Consequence: "The service does not scale down.",
+			NextStep:    "Repair the source of the signal, or correct the job's `autoscale`.",
+			Command:     "perigee status " + r.Key,
+		}}}
+}
+
+// OfDeploy returns the diagnosis of a deploy. It is zero unless the deploy has failed, is rolled back, or is paused by
+// a failure.
+func OfDeploy(v *engine.View, d *record.Deploy) api.Diagnosis {
+	pausedBy := ""
+	if r := v.Rollout(d.Job); r != nil && r.Deploy == d.Number {
+		pausedBy = steps.PausedByFailure(r)
+	}
+	return diagnose.WithoutExpiredTask(d, diagnose.OfDeploy(d, pausedBy), v.Task)
 }
 
 // deployProblems returns the failure of a job's newest deploy, which may be nil.
@@ -125,5 +147,6 @@ func deployProblems(v *engine.View, last *record.Intent, d *record.Deploy, now t
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionDeployFailed, Deploy: d.Number, At: record.OptionalTime(d.EndedAt),
-		Message: Message(fmt.Sprintf("deploy %d %s", d.Number, outcome), reason)}}
+		Message:   Message(fmt.Sprintf("deploy %d %s", d.Number, outcome), reason),
+		Diagnosis: OfDeploy(v, d)}}
 }

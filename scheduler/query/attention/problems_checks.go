@@ -3,6 +3,7 @@ package attention
 import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -22,8 +23,10 @@ func failsToBecomeReady(v *engine.View, t *record.Task) bool {
 
 // failingChecks collects the live tasks of a job whose health or readiness checks fail.
 type failingChecks struct {
-	first *record.Task
-	count int
+	first  *record.Task
+	count  int
+	ready  int             // how many of them still serve
+	causes []api.Diagnosis // of the first ones
 }
 
 func (f *failingChecks) add(t *record.Task) {
@@ -32,6 +35,12 @@ func (f *failingChecks) add(t *record.Task) {
 		return
 	}
 	f.count++
+	if t.Ready {
+		f.ready++
+	}
+	if len(f.causes) < diagnose.MaxEvidence {
+		f.causes = append(f.causes, diagnose.OfChecks(t))
+	}
 	if f.first == nil {
 		f.first = t
 	}
@@ -45,6 +54,11 @@ func (f *failingChecks) problems() []api.Attention {
 	if f.count > 1 {
 		subject = english.Count(f.count, "task") + " fail checks, such as " + f.first.Id
 	}
+	consequence := english.Plural(f.count, "task is", "tasks are") + " not ready, or may soon stop serving."
+	if f.ready == 0 {
+		consequence = english.Plural(f.count, "task is", "tasks are") + " not ready."
+	}
 	return []api.Attention{{Reason: api.AttentionCheckFailing, Task: f.first.Id,
-		Message: Message(subject, f.first.CheckFailure())}}
+		Message:   Message(subject, f.first.CheckFailure()),
+		Diagnosis: diagnose.Because(diagnose.Combine(f.causes), consequence)}}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -21,7 +23,13 @@ func suspectProblems(v *engine.View) (all []api.Attention) {
 		if s := a.Suspicion; s != nil {
 			all = append(all, api.Attention{Reason: api.AttentionAgentSuspect, Agent: a.Id, Host: a.Host,
 				At:      record.OptionalTime(s.Since),
-				Message: fmt.Sprintf("%s may be broken, and is a last resort: %s", a.Host, s.Evidence)})
+				Message: fmt.Sprintf("%s may be broken, and is a last resort: %s", a.Host, s.Evidence),
+				Diagnosis: api.Diagnosis{
+					Cause:       diagnose.Detailed("The agent on `"+a.Host+"` may be broken", s.Evidence),
+					Consequence: "It gets tasks only as a last resort.",
+					NextStep:    "Check the machine, and drain it if it needs a repair.",
+					Command:     "perigee agent show " + a.Host,
+				}})
 		}
 	}
 	return all
@@ -30,7 +38,12 @@ func suspectProblems(v *engine.View) (all []api.Attention) {
 // issuerProblems returns the issuer's problem, if it has one.
 func (s *Finder) issuerProblems(v *engine.View) []api.Attention {
 	if text := s.Issuer.Status(v).Problem; text != "" {
-		return []api.Attention{{Reason: api.AttentionIdentityFailing, Message: text}}
+		return []api.Attention{{Reason: api.AttentionIdentityFailing, Message: text, Diagnosis: api.Diagnosis{
+			Cause:       diagnose.Sentence(text),
+			Consequence: "Tasks may get no identity tokens, or other systems may reject them.",
+			NextStep:    "Check the signing keys and the issuer's URL.",
+			Command:     "perigee identity show",
+		}}}
 	}
 	return nil
 }
@@ -40,10 +53,30 @@ func OfRepositories(repositories []api.Repository) (all []api.Attention) {
 	for _, r := range repositories {
 		if trouble := r.Trouble(); trouble != "" {
 			all = append(all, api.Attention{Reason: api.AttentionRepositoryFailing, Repository: r.Name, At: r.Since,
-				Message: Message(trouble)})
+				Message: Message(trouble), Diagnosis: diagnoseRepository(r)})
 		}
 	}
 	return all
+}
+
+func diagnoseRepository(r api.Repository) api.Diagnosis {
+	d := api.Diagnosis{Command: "perigee repository show " + r.Name}
+	problems := english.List(r.Problems, 1)
+	switch {
+	case r.State != api.RepositoryFailing:
+		d.Cause = diagnose.Detailed("The repository is out of sync", r.Trouble())
+		d.Consequence = "What runs differs from the newest commit."
+		d.NextStep = "Look at the jobs that differ, and push a fix."
+	case r.Failing != nil:
+		d.Cause = diagnose.Detailed(fmt.Sprintf("Commit `%.8s` was rejected", r.Failing.ID), problems)
+		d.Consequence = "The commit is not deployed."
+		d.NextStep = "Fix the problem, and push again."
+	default:
+		d.Cause = diagnose.Detailed("The repository cannot be checked", problems)
+		d.Consequence = "New commits are not deployed."
+		d.NextStep = "Check the repository's URL and credentials."
+	}
+	return d
 }
 
 // OfQuarantines returns the quarantines of repositories and deploy groups. OfJob reports quarantined jobs.
@@ -76,9 +109,31 @@ func OfGroups(v *engine.View, sees func(*record.Group) bool) (all []api.Attentio
 
 func groupProblem(g *record.Group) api.Attention {
 	return api.Attention{Reason: api.AttentionDeployFailed, DeployGroup: g.Id, At: record.OptionalTime(g.EndedAt),
-		Message: Message("the group "+group.DescribeOutcome(g.State), g.Reason)}
+		Message: Message("the group "+group.DescribeOutcome(g.State), g.Reason), Diagnosis: diagnoseDeployGroup(g)}
+}
+
+// diagnoseDeployGroup prefers the root cause of the deploy that has failed a group.
+func diagnoseDeployGroup(g *record.Group) api.Diagnosis {
+	d := api.Diagnosis{Cause: diagnose.Detailed("A job of the group was not deployed", g.Reason),
+		Consequence: "The group " + group.DescribeOutcome(g.State) + ".",
+		NextStep:    "Fix the job that failed, and deploy the group again.",
+		Command:     "perigee deploy-group show " + g.Id}
+	if g.Cause != "" {
+		d.Cause = g.Cause
+		d = diagnose.Within("`"+g.FailedJob+"`", d)
+	}
+	if i := slices.IndexFunc(g.Members, (*record.GroupMember).GetRollbackFailed); i >= 0 {
+		d.Consequence = "The group failed, and `" + g.Members[i].Job + "` could not be rolled back."
+	}
+	return d
 }
 
 func quarantineProblem(reason string, since time.Time) api.Attention {
-	return api.Attention{Reason: api.AttentionQuarantined, Message: Message("quarantined", reason), At: &since}
+	return api.Attention{Reason: api.AttentionQuarantined, Message: Message("quarantined", reason), At: &since,
+		Diagnosis: api.Diagnosis{
+			Cause:       diagnose.Detailed("The scheduler has quarantined it", reason),
+			Consequence: "Nothing about it changes until it is released.",
+			NextStep:    "Ask an operator to find the cause, and to release it.",
+			Command:     "perigee quarantine list",
+		}}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -65,27 +66,34 @@ func launchedFirst(a, b *record.Task) *record.Task {
 func (f *credentialFacts) problems(c *record.Cluster, now time.Time) []api.Attention {
 	if t := f.lostKeys; t != nil {
 		return credentialProblem(t, "has keys that a restore has dropped, so its routing, uploads, identity and exec "+
-			"fail; "+replacementAdvice(t))
+			"fail; "+replacementAdvice(t),
+			diagnoseLostKeys(t))
 	}
 	trust := c.GetTrust()
 	if t := f.unknownTrust; t != nil && hasMissedCA(t, trust.GetAgentFingerprints(), trust.GetAgentAddedAt(), now) {
 		return credentialProblem(t, "has an older executor that cannot learn the new CA in mesos.ca, so the task is "+
-			"lost once its agent uses that; "+replacementAdvice(t))
+			"lost once its agent uses that; "+replacementAdvice(t),
+			diagnoseMissedCA(t, "mesos.ca", "The task is lost once its agent uses the new CA."))
 	}
 	if t := f.unknownTrust; t != nil && hasMissedCA(t, trust.GetFingerprints(), trust.GetAddedAt(), now) {
-		return credentialProblem(t, "has an older executor that cannot learn the new CA in api.tls.ca, so its secrets, "+
-			"uploads, identity and exec fail once schedulers use that; "+replacementAdvice(t))
+		return credentialProblem(t, "has an older executor that cannot learn the new CA in api.tls.ca, so its "+
+			"secrets, uploads, identity and exec fail once schedulers use that; "+replacementAdvice(t),
+			diagnoseMissedCA(t, "api.tls.ca",
+				"Its secrets, uploads, identity and exec fail once schedulers use the new CA."))
 	}
 	if t := f.tokensOverdue; t != nil {
 		return credentialProblem(t, "no longer renews its identity tokens, and the file stderr in its executor's "+
-			"sandbox says why; fix that, or "+replacementAdvice(t))
+			"sandbox says why; fix that, or "+replacementAdvice(t),
+			diagnoseOverdueTokens(t))
 	}
 	if t := f.lostAPI; t != nil {
 		return credentialProblem(t, describeLostAPI(t)+", which is no longer a scheduler or identity.api_url; "+
-			replacementAdvice(t))
+			replacementAdvice(t),
+			diagnoseLostAPI(t))
 	}
 	if t := f.waiting; t != nil && now.Sub(millis(t.LaunchedAt)) >= maxCredentialWait {
-		return credentialProblem(t, t.Message)
+		return credentialProblem(t, t.Message,
+			diagnose.Because(diagnose.OfCredentialWait(t), "The task does not start."))
 	}
 	return nil
 }
@@ -102,9 +110,10 @@ func describeLostAPI(t *record.Task) string {
 	return "has PERIGEE_API set to " + t.GetLostApiUrl()
 }
 
-func credentialProblem(t *record.Task, problem string) []api.Attention {
+func credentialProblem(t *record.Task, problem string, d api.Diagnosis) []api.Attention {
 	return []api.Attention{{
 		Reason: api.AttentionCredentialsFailing, Task: t.Id, Message: Message("task " + t.Id + " " + problem),
+		Diagnosis: d,
 	}}
 }
 
@@ -113,4 +122,35 @@ func replacementAdvice(t *record.Task) string {
 		return "let its run end, or cancel and rerun it"
 	}
 	return "replace it with `perigee bounce " + t.Job + "`"
+}
+
+func diagnoseLostKeys(t *record.Task) api.Diagnosis {
+	return needsReplacement(t, "A restore has dropped the keys of a task.",
+		"Its routing, uploads, identity and exec fail.")
+}
+
+func diagnoseMissedCA(t *record.Task, setting, consequence string) api.Diagnosis {
+	return needsReplacement(t, "A task has an older executor that cannot learn the new CA in `"+setting+"`.",
+		consequence)
+}
+
+func diagnoseOverdueTokens(t *record.Task) api.Diagnosis {
+	return needsReplacement(t, "A task no longer renews its identity tokens.",
+		"Other systems reject the task once its tokens expire.")
+}
+
+func diagnoseLostAPI(t *record.Task) api.Diagnosis {
+	return needsReplacement(t,
+		diagnose.Sentence("A task "+describeLostAPI(t)+", which is no longer a scheduler or `identity.api_url`"),
+		"The task may not reach the API.")
+}
+
+// needsReplacement returns the diagnosis of a problem that a new task would not have.
+func needsReplacement(t *record.Task, cause, consequence string) api.Diagnosis {
+	d := api.Diagnosis{Cause: cause, Consequence: consequence,
+		NextStep: "Replace the job's tasks.", Command: "perigee bounce " + t.Job}
+	if t.Run != "" {
+		d.NextStep, d.Command = "Let the run end, or cancel and rerun it.", "perigee task show "+t.Id
+	}
+	return d
 }

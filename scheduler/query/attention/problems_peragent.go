@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -21,12 +22,18 @@ func coverageProblems(v *engine.View, r *record.Job, unplaced *record.Task) []ap
 	switch {
 	case r.Paused:
 	case r.Uncovered != "":
-		return []api.Attention{{Reason: api.AttentionAgentsUncovered, Message: Message(r.Uncovered)}}
+		return []api.Attention{{Reason: api.AttentionAgentsUncovered, Message: Message(r.Uncovered),
+			Diagnosis: api.Diagnosis{Cause: diagnose.Sentence(r.Uncovered),
+				Consequence: "The service does not run on every agent that it should.",
+				NextStep:    "Check the job's constraints and limits against the agents.",
+				Command:     "perigee explain " + r.Key}}}
 	case unplaced != nil && time.Since(millis(queuedAt(unplaced))) >= uncoveredAfter:
 		host := cmp.Or(v.Agent(unplaced.Pin).GetHost(), unplaced.Pin)
 		return []api.Attention{{Reason: api.AttentionAgentsUncovered, Task: unplaced.Id,
 			At:      record.OptionalTime(queuedAt(unplaced)),
-			Message: Message("an instance cannot start on "+host, v.Observed.Pinned[unplaced.Id])}}
+			Message: Message("an instance cannot start on "+host, v.Observed.Pinned[unplaced.Id]),
+			Diagnosis: diagnose.Because(diagnose.OfPinned(r.Key, v.Observed.Pinned[unplaced.Id]),
+				"The service does not run on `"+host+"`.")}}
 	}
 	return nil
 }

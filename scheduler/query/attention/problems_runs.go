@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -37,11 +38,17 @@ func (s *Finder) hungRunProblems(v *engine.View, r *record.Job, oldest *record.T
 	}
 	return []api.Attention{{Reason: api.AttentionRunMissed, Task: oldest.Id, At: second(due.Unix()),
 		Message: fmt.Sprintf("scheduled runs do not start: an earlier one is still active, and has no timeout; "+
-			"`perigee cancel %s/%s` ends it", r.Key, oldest.Run)}}
+			"`perigee cancel %s/%s` ends it", r.Key, oldest.Run),
+		Diagnosis: api.Diagnosis{
+			Cause:       "Run `" + oldest.Run + "` is still active, and has no timeout.",
+			Consequence: "Scheduled runs do not start.",
+			NextStep:    "Cancel the run if it hangs, and give the job a `timeout`.",
+			Command:     "perigee cancel " + r.Key + "/" + oldest.Run,
+		}}}
 }
 
 // runProblems returns the unresolved failures that core has recorded for a job, newest first. blocked may be nil.
-func runProblems(r *record.Job, blocked *record.Run) (all []api.Attention) {
+func runProblems(v *engine.View, r *record.Job, kind api.Kind, blocked *record.Run) (all []api.Attention) {
 	for _, set := range slices.Backward(r.Results.GetFailures()) {
 		f := set.Newest()
 		a := api.Attention{
@@ -52,10 +59,13 @@ func runProblems(r *record.Job, blocked *record.Run) (all []api.Attention) {
 		case set.Group != "":
 			a.Reason, summary = api.AttentionGroupFailed,
 				english.Plural(set.Count(), "run", "runs")+" of "+set.Group+" failed"
+			a.Diagnosis = diagnoseGroup(v, r.Key, kind, set)
 		case f.GetMissed():
 			a.Reason, summary = api.AttentionRunMissed, "run was missed"
+			a.Diagnosis = diagnose.Because(diagnoseRun(v, r.Key, kind, f), "The work of that run is not done.")
 		default:
 			a.Reason, summary = api.AttentionRunFailed, "run failed"
+			a.Diagnosis = diagnose.Because(diagnoseRun(v, r.Key, kind, f), diagnose.RunFailed(f.GetId(), f.GetDate()))
 		}
 		if f.GetDate() != "" {
 			summary += " (" + f.Date + ")"
@@ -66,24 +76,35 @@ func runProblems(r *record.Job, blocked *record.Run) (all []api.Attention) {
 	if blocked != nil && !r.Paused {
 		all = append(all,
 			api.Attention{Reason: api.AttentionRunBlocked, Run: blocked.Id, At: record.OptionalTime(blocked.CreatedAt),
-				Message: Message("run is blocked", blocked.Reason)})
+				Message: Message("run is blocked", blocked.Reason), Diagnosis: api.Diagnosis{
+					Cause:       diagnose.Detailed("A run is blocked", blocked.Reason),
+					Consequence: "The run does not start until somebody acts.",
+					NextStep:    "Start or rerun the upstream run, or cancel this one.",
+					Command:     workflowCommand(r.Key, blocked.Id),
+				}})
 	}
 	if r.Late && !r.Paused {
 		all = append(all, api.Attention{Reason: api.AttentionRunLate, At: second(r.AwaitsSuccess),
-			Message: "run is late: none has succeeded within schedule.succeed_within"})
+			Message: "run is late: none has succeeded within schedule.succeed_within", Diagnosis: api.Diagnosis{
+				Cause:       "No run has succeeded within `schedule.succeed_within`.",
+				Consequence: "The job's results are late.",
+				NextStep:    "Find out whether its runs fail, wait or take too long.",
+				Command:     "perigee run list " + r.Key,
+			}})
 	}
 	return all
 }
 
 // teardownProblems returns the unresolved failures of a workflow's teardowns, newest first.
-func teardownProblems(r *record.Job) (all []api.Attention) {
+func teardownProblems(v *engine.View, r *record.Job) (all []api.Attention) {
 	for _, t := range slices.Backward(r.Results.GetFailedTeardowns()) {
 		summary := "resources may remain"
 		if r.Removing {
 			summary += ", and the removal waits until you mark the teardown"
 		}
 		all = append(all, api.Attention{Reason: api.AttentionTeardownFailed, Run: t.Run, Teardown: t.Task,
-			At: record.OptionalTime(t.FailedAt), Message: Message(summary, "teardown "+t.Reason)})
+			At: record.OptionalTime(t.FailedAt), Message: Message(summary, "teardown "+t.Reason),
+			Diagnosis: diagnoseTeardown(v, r, t)})
 	}
 	return all
 }

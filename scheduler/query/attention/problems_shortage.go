@@ -8,6 +8,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -41,7 +43,41 @@ func shortageProblems(
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionInstancesMissing, Task: t.GetId(),
-		At: record.OptionalTime(f.shortage.first), Message: f.shortage.describe(v, r)}}
+		At: record.OptionalTime(f.shortage.first), Message: f.shortage.describe(v, r),
+		Diagnosis: diagnose.Because(f.shortage.diagnose(v, r, now), describeReadiness(ready, wanted))}}
+}
+
+func describeReadiness(ready, wanted int) string {
+	if ready == 0 {
+		return "No instance is ready."
+	}
+	return fmt.Sprintf("Only %d of %d instances %s ready.", ready, wanted, english.Agree(ready, "is", "are"))
+}
+
+// diagnose returns why the instances do not serve.
+func (s shortage) diagnose(v *engine.View, r *record.Job, now time.Time) api.Diagnosis {
+	var all []api.Diagnosis
+	for _, i := range s.missing {
+		i.Pending = diagnosePending(v, i.Live, now)
+		all = append(all, i.Diagnose(now.UnixMilli()))
+	}
+	return cmp.Or(diagnose.Combine(all), diagnose.Unexplained(r.Key, s.describe(v, r)))
+}
+
+// diagnosePending returns why placement finds no agent for a task, which may be nil. It is zero if that is not so.
+func diagnosePending(v *engine.View, t *record.Task, now time.Time) api.Diagnosis {
+	if t.GetState() != record.TaskState_TASK_STATE_PENDING || t.NotBefore > now.UnixMilli() {
+		return api.Diagnosis{}
+	}
+	if reason := v.Observed.Pinned[t.Id]; reason != "" {
+		return diagnose.OfPinned(t.Job, reason)
+	}
+	for _, reason := range v.Observed.Pending[t.Job] {
+		if reason.Deploy == t.Deploy && !placement.MayFit(reason) {
+			return diagnose.OfPending(t.Job, reason)
+		}
+	}
+	return api.Diagnosis{}
 }
 
 // describe says what is known of the instance that has not served for longest.
@@ -75,5 +111,12 @@ func disconnectionProblems(
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionInstancesMissing, At: record.OptionalTime(since),
-		Message: english.Plural(disconnected, "instance has", "instances have") + " a disconnected agent"}}
+		Message: english.Plural(disconnected, "instance has", "instances have") + " a disconnected agent",
+		Diagnosis: api.Diagnosis{
+			Cause: english.Plural(disconnected, "instance is on an agent that is", "instances are on agents that are") +
+				" disconnected from the Mesos master.",
+			Consequence: describeReadiness(ready, WantedInstances(r, f)),
+			NextStep:    "Check the agents and their network.",
+			Command:     "perigee explain " + r.Key,
+		}}}
 }

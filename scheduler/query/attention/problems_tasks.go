@@ -1,11 +1,14 @@
 package attention
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -41,11 +44,12 @@ func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *rec
 		all = append(all,
 			api.Attention{Reason: api.AttentionTasksUnreachable, Task: t.Id, At: record.OptionalTime(t.StateAt),
 				Message: Message(english.Plural(counts.Unreachable, "task is", "tasks are")+" unreachable",
-					detail)})
+					detail), Diagnosis: diagnoseUnreachable(v, r.Key, counts)})
 	}
 	if sidecar != nil {
 		all = append(all, api.Attention{Reason: api.AttentionSidecarFailing, Task: sidecar.Id,
-			Message: Message(sidecarFailure(sidecar))})
+			Message:   Message(sidecarFailure(sidecar)),
+			Diagnosis: diagnose.Because(diagnose.OfSidecars(sidecar), "The task runs without a working sidecar.")})
 	}
 	return all
 }
@@ -64,7 +68,55 @@ func failingTasksProblem(v *engine.View, job string, failing int) api.Attention 
 		summary += " (on " + host + ")"
 	}
 	return api.Attention{Reason: api.AttentionTasksFailing, Task: t.GetId(), At: record.OptionalTime(t.GetEndedAt()),
-		Message: Message(summary, t.GetMessage())}
+		Message: Message(summary, t.GetMessage()), Diagnosis: diagnoseCrashLoop(v, job, t)}
+}
+
+// diagnoseCrashLoop returns why the instances or runs in a crash loop have failed last. newest is the job's task that
+// failed last, or nil.
+func diagnoseCrashLoop(v *engine.View, job string, newest *record.Task) api.Diagnosis {
+	type owner struct {
+		run      string
+		instance uint32
+	}
+	var looping []owner
+	lastFailures := map[owner]*record.Task{}
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		switch o := (owner{t.Run, t.Instance}); {
+		case diagnose.HasFailed(t) && t.EndedAt >= lastFailures[o].GetEndedAt():
+			lastFailures[o] = t
+		case !t.State.Terminal() && t.QuickFailures >= crashLoopThreshold && len(looping) < diagnose.MaxEvidence:
+			looping = append(looping, o)
+		}
+		return true
+	})
+	var all []api.Diagnosis
+	for _, o := range looping {
+		all = append(all, diagnose.OfEnded(lastFailures[o]))
+	}
+	root := cmp.Or(diagnose.Combine(all), diagnose.OfEnded(newest),
+		diagnose.Unexplained(job, "The tasks that failed are no longer kept."))
+	return diagnose.Because(root, diagnose.KeepsFailing)
+}
+
+func diagnoseUnreachable(v *engine.View, job string, counts api.Counts) api.Diagnosis {
+	var first *record.Task
+	hosts := map[string]bool{}
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		if t.State == record.TaskState_TASK_STATE_UNREACHABLE {
+			first, hosts[t.Host] = cmp.Or(first, t), true
+		}
+		return true
+	})
+	d := diagnose.OfUnreachable(first)
+	switch {
+	case counts.UnconfirmedEndpoints > 0:
+		d = api.Diagnosis{Cause: "Mesos has lost contact with most agents at once.",
+			NextStep: "Check the network of the Mesos master.", Command: "perigee agent list"}
+	case len(hosts) > 1:
+		d = api.Diagnosis{Cause: fmt.Sprintf("Mesos has lost contact with the agents on %d machines.", len(hosts)),
+			NextStep: "Check the machines and their network.", Command: "perigee explain " + job}
+	}
+	return diagnose.Because(d, english.Plural(counts.Unreachable, "task is", "tasks are")+" unreachable.")
 }
 
 // newestTask returns the job's task that entered a state last, or nil if none is in it.

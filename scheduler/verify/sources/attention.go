@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/urlexpiry"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -31,13 +32,23 @@ func Attention(v *engine.View, specs *directory.Specs, job *record.Job) []api.At
 	if len(lost) > 1 {
 		message += fmt.Sprintf(" (and %s)", english.Plural(len(lost)-1, "more source", "more sources"))
 	}
+	d := api.Diagnosis{Cause: diagnose.Sentence(message),
+		Consequence: "Tasks start only on agents that have cached it.",
+		NextStep:    "Give the job access to it again."}
 	if advice := remedy(job, lost[0], Outcome(check.Loss)); advice != "" {
+		d.NextStep = diagnose.Sentence(advice)
+		if strings.HasPrefix(advice, redeployCommand(job)) {
+			d.NextStep, d.Command = "Redeploy the job, which resolves its images again.", "perigee redeploy "+job.Key
+		}
 		message += "; tasks start only on agents that have cached it: " + advice
 	}
 	return []api.Attention{{
 		Reason: api.AttentionSourceGone, Job: job.Key, Message: message, At: record.OptionalTime(check.LostAt),
+		Diagnosis: d,
 	}}
 }
+
+func redeployCommand(job *record.Job) string { return "`perigee redeploy " + job.Key + "`" }
 
 // remedy returns "" if the problem's own text has one.
 func remedy(job *record.Job, s source, loss Outcome) string {
@@ -58,9 +69,9 @@ func remedy(job *record.Job, s source, loss Outcome) string {
 	case !s.isImage():
 		return "upload it again, or deploy another build"
 	case hasTag:
-		return fmt.Sprintf("`perigee redeploy %s` deploys the tag's current image", job.Key)
+		return redeployCommand(job) + " deploys the tag's current image"
 	case s.isCopy():
-		return fmt.Sprintf("`perigee redeploy %s` copies it to the mirror again", job.Key)
+		return redeployCommand(job) + " copies it to the mirror again"
 	}
 	return "push it again, or deploy another image"
 }

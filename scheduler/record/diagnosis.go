@@ -1,0 +1,26 @@
+package record
+
+import (
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// DiagnosisOf returns the record of a diagnosis, or nil if it is zero.
+func DiagnosisOf(d api.Diagnosis) *Diagnosis {
+	if d == (api.Diagnosis{}) {
+		return nil
+	}
+	valid := func(text string) string { return strings.ToValidUTF8(text, "") }
+	return &Diagnosis{
+		Cause: valid(d.Cause), Consequence: valid(d.Consequence),
+		NextStep: valid(d.NextStep), Command: valid(d.Command),
+	}
+}
+
+// API returns the API's form of a diagnosis, which may be nil.
+func (d *Diagnosis) API() api.Diagnosis {
+	return api.Diagnosis{
+		Cause: d.GetCause(), Consequence: d.GetConsequence(), NextStep: d.GetNextStep(), Command: d.GetCommand(),
+	}
+}
