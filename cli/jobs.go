@@ -274,6 +274,8 @@ func jobNote(o *output, j api.Job) string {
 	switch {
 	case o.terminal && !j.Paused && len(j.Attention) > 0:
 		return j.Attention[0].Headline()
+	case o.terminal && !j.Paused && len(j.Pending) > 0:
+		return j.Pending[0].Headline()
 	case j.Paused:
 		if d := j.LatestDeploy; d != nil && awaitsResume(d) {
 			return joinNonEmpty("; ", j.PauseReason, fmt.Sprintf("deploy %d is %s", d.Number, d.Reason))

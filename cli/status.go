@@ -194,7 +194,13 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 		printUnconfirmed(o, j)
 	}
 	for _, p := range j.Pending {
-		if !shown.has(p.Summary) {
+		if shown.has(p.Summary) || shown.has(p.Headline()) {
+			continue
+		}
+		if o.terminal && p.Diagnosis.Cause != "" {
+			o.println()
+			printDiagnosis(o, "", p.Diagnosis)
+		} else {
 			o.println("\n" + pendingLine(p))
 		}
 	}

@@ -192,3 +192,17 @@ func TestDeploy_EndsWithTheCauseOfItsFailure(t *testing.T) {
 	require.True(t, strings.HasPrefix(errs, "error: deploy "+outcome+": "+d.Reason+"\n"), errs)
 	require.Contains(t, errs, "\ncause: "+d.Diagnosis.Cause+"\n")
 }
+
+func TestStatusOnTerminal_LeadsWithTheCauseOfAPendingTask(t *testing.T) {
+	t.Parallel()
+	const job, cause = "web/devel/shop", "No agent has the attribute `rak`."
+	j := api.Job{Job: job, Kind: api.KindService, Health: api.HealthWaiting, Pending: []api.PendingReason{
+		{Tasks: 1, Summary: "fits on none of 3 agents", Diagnosis: api.Diagnosis{Cause: cause}},
+	}}
+	r := newFakeAPI(t, map[string]any{"GET /v1/jobs/" + job: j, "GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{}})
+	for _, command := range []string{"status", "jobs"} {
+		_, text, _ := onTerminal(t, r, command, job)
+		require.Contains(t, text, cause)
+		require.NotContains(t, text, "fits on none")
+	}
+}
