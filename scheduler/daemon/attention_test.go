@@ -29,7 +29,7 @@ func testAttention_ReachesAChat(t *testing.T) {
 		`{"kind":"service","command":"./serve","resources":{"cpus":1000,"memory":"64MiB"},"update":{"deadline":"30s"}}`))
 	bubble.Advance(2 * time.Minute)
 	require.Len(t, messages, 1)
-	require.Contains(t, <-messages, "web/prod/shop: needs attention: deploy 1 failed")
+	require.Regexp(t, "^web/prod/shop: (No agent|All agents) .*CPUs.\nDeploy 1 failed, ", <-messages)
 	p.send(t, "DELETE", job, "")
 	bubble.Advance(5 * time.Minute)
 	require.Len(t, messages, 1)
