@@ -2,24 +2,24 @@ package diagnose
 
 import (
 	"fmt"
+	"regexp"
 
 	"github.com/perigee-sched/perigee/api/plain"
-	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Executors report the last output of a process and the failure of a check only as text, and outlive upgrades of the
 // scheduler. This file is the only reader of that text. Callers show a message that it does not know as it is.
 
 var (
-	exitPattern = lazyregexp.New(
+	exitPattern = regexp.MustCompile(
 		`^(?:$|(?:exited with status \d+|killed by (\w+(?: \d+)?))( \([^)]*\))?(?: after |;|$))`)
-	checkPattern = lazyregexp.New(`^(?:unhealthy|not healthy within)\b.*?(?:, last|immediately): (.*)`)
-	quotePattern = lazyregexp.New(`; its last (?:line|error) on std(?:out|err): `)
+	checkPattern = regexp.MustCompile(`^(?:unhealthy|not healthy within)\b.*?(?:, last|immediately): (.*)`)
+	quotePattern = regexp.MustCompile(`; its last (?:line|error) on std(?:out|err): `)
 
 	// These differ between tasks that fail for the same reason.
-	timestampPattern = lazyregexp.New(
+	timestampPattern = regexp.MustCompile(
 		`^\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z| ?[-+]\d\d:?\d\d)?\]? +`)
-	addressPattern = lazyregexp.New(`^(GET )https?://[^/ ]+|^(connect) to \S+:\d+|^(gRPC) \S+:\d+`)
+	addressPattern = regexp.MustCompile(`^(GET )https?://[^/ ]+|^(connect) to \S+:\d+|^(gRPC) \S+:\d+`)
 )
 
 // maxQuote limits a quoted line of output, in bytes.
@@ -35,7 +35,7 @@ type ending struct {
 }
 
 func parseEnding(message string) (e ending) {
-	quotes := quotePattern().FindAllStringSubmatchIndex(message, 2)
+	quotes := quotePattern.FindAllStringSubmatchIndex(message, 2)
 	summary := message
 	if len(quotes) > 0 {
 		summary, e.output = message[:quotes[0][0]], message[quotes[0][1]:]
@@ -44,10 +44,10 @@ func parseEnding(message string) (e ending) {
 		stdout, stderr := message[quotes[0][1]:quotes[1][0]], message[quotes[1][1]:]
 		e.output = stdout + " … " + withoutTimestamp(stderr)
 	}
-	if match := exitPattern().FindStringSubmatch(summary); match != nil {
+	if match := exitPattern.FindStringSubmatch(summary); match != nil {
 		e.isExit, e.signal, e.hint = true, match[1], match[2]
 	}
-	if match := checkPattern().FindStringSubmatch(summary); match != nil {
+	if match := checkPattern.FindStringSubmatch(summary); match != nil {
 		e.check = match[1]
 	}
 	e.output = plain.OneLine(withoutTimestamp(e.output), maxQuote)
@@ -66,8 +66,8 @@ func (e ending) describeExit(process string, status int) string {
 	return text + "."
 }
 
-func withoutTimestamp(line string) string { return timestampPattern().ReplaceAllString(line, "") }
+func withoutTimestamp(line string) string { return timestampPattern.ReplaceAllString(line, "") }
 
 func withoutAddress(failure string) string {
-	return addressPattern().ReplaceAllString(failure, "$1$2$3")
+	return addressPattern.ReplaceAllString(failure, "$1$2$3")
 }
