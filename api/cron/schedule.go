@@ -106,6 +106,13 @@ func (s *Schedule) dueBy(after, through int64) (int64, bool) {
 // Location returns the time zone of the schedule.
 func (s *Schedule) Location() *time.Location { return s.loc }
 
+// In returns the same expression in another time zone.
+func (s *Schedule) In(zone *time.Location) *Schedule {
+	moved := *s
+	moved.loc = zone
+	return &moved
+}
+
 // String returns the expression and its time zone: "30 3 * * * Europe/Berlin".
 func (s *Schedule) String() string {
 	if s.every > 0 {

@@ -65,7 +65,11 @@ func (m *master) adoptInstances(list Tasks) {
 // isLaunchUnknown reports whether the backup lacks a task, or had it as pending, so that the restore has ended it.
 func (m *master) isLaunchUnknown(id string) bool {
 	t := m.taskByID[id]
-	return t == nil || !t.live() && t.rec.Agent == "" && t.run == nil
+	if t == nil {
+		return true
+	}
+	hasEndedUnlaunched := !t.live() && t.rec.Agent == ""
+	return hasEndedUnlaunched && t.run == nil
 }
 
 // hasKeysOf reports whether a task is of an incarnation whose secret a restore has kept. A copy of a cluster has none.

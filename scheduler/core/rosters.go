@@ -296,7 +296,9 @@ func (rs *rosters) prepare(j *job) bool {
 
 // takeTurn reports whether it is a service's turn, and otherwise queues it.
 func (rs *rosters) takeTurn(j *job) bool {
-	if rs.turn == j && rs.turnStep == rs.step || len(rs.queue) == 0 && rs.hasBudget() {
+	hasTurn := rs.turn == j && rs.turnStep == rs.step
+	isTurnFree := len(rs.queue) == 0 && rs.hasBudget()
+	if hasTurn || isTurnFree {
 		rs.turn, rs.turnStep = j, rs.step
 		rs.charge(len(j.slots) / visitsPerUnit)
 		return true

@@ -87,7 +87,8 @@ func (rn *runs) handleTaskEnd(t *task) {
 	}
 	// A user who cancels a run has dismissed its result. Nobody has for a replaced run, or for a task of a workflow.
 	isStoppedUnattended := rec.Cancel && (rec.Replaced || rec.Parent != nil)
-	isReplaced := rec.Cancel && (rec.Replaced || r.parent != nil && r.parent.rec.Replaced)
+	isWorkflowReplaced := r.parent != nil && r.parent.rec.Replaced
+	isReplaced := rec.Cancel && (rec.Replaced || isWorkflowReplaced)
 	switch {
 	case t.rec.State == taskFinished:
 		if rec.StaleValues {

@@ -33,21 +33,34 @@ func inScope(c *record.Cancellation, r *run) bool {
 	if r.isProtected() {
 		return false
 	}
-	isReplaceable := r.rec.MaxParallel == 0 && !r.rec.TeardownsOnly
-	return c.Scope == cancelEvery || c.Scope == cancelSchedule && isReplaceable ||
-		c.Scope == cancelGroup && r.rec.Group == c.Group
+	switch c.Scope {
+	case cancelSchedule:
+		isBackfill := r.rec.MaxParallel > 0
+		return !isBackfill && !r.rec.TeardownsOnly
+	case cancelGroup:
+		return r.rec.Group == c.Group
+	default:
+		return c.Scope == cancelEvery
+	}
 }
 
-// cancellation returns the cancellation in progress that applies to a run, nil if there is none. Runs created after it
-// are recognized by their IDs, since clocks may go back.
+// predates reports whether a run was created before a cancellation. It compares IDs, since clocks may go back.
+func (r *run) predates(c *record.Cancellation) bool {
+	_, number, _ := strings.Cut(r.rec.Id, "-")
+	seq, err := strconv.ParseUint(number, 36, 64)
+	if err != nil { // the ID of a scheduled run is only its instant
+		return r.rec.Instant <= c.Instant
+	}
+	return seq <= c.Sequence
+}
+
+// cancellation returns the cancellation in progress that applies to a run, nil if there is none.
 func (r *run) cancellation() *record.Cancellation {
 	for _, c := range r.job.rec.Cancellations {
 		if !inScope(c, r) {
 			continue
 		}
-		_, number, _ := strings.Cut(r.rec.Id, "-")
-		seq, err := strconv.ParseUint(number, 36, 64)
-		if c.Scope == cancelEvery || err == nil && seq <= c.Sequence || err != nil && r.rec.Instant <= c.Instant {
+		if c.Scope == cancelEvery || r.predates(c) {
 			return c
 		}
 	}
@@ -56,7 +69,8 @@ func (r *run) cancellation() *record.Cancellation {
 
 // awaitsSweep reports whether later steps will cancel a run, or may move it to another deploy.
 func (r *run) awaitsSweep() bool {
-	if j := r.job; j.runs.sweeping && (r.rec.Deploy != j.rec.Deploy && !r.rec.Pinned || r.cancellation() != nil) {
+	mayMove := r.rec.Deploy != r.job.rec.Deploy && !r.rec.Pinned
+	if r.job.runs.sweeping && (mayMove || r.cancellation() != nil) {
 		return true
 	}
 	w := r.parent
@@ -64,7 +78,8 @@ func (r *run) awaitsSweep() bool {
 		return false
 	}
 	s := w.workflow.taskOf(r)
-	return s.node.IsCancelledBy(w.rec) || w.cancellation() != nil && !s.node.IsTeardown() || s.cancelReason != ""
+	willBeCancelled := w.cancellation() != nil && !s.node.IsTeardown()
+	return s.node.IsCancelledBy(w.rec) || willBeCancelled || s.cancelReason != ""
 }
 
 // cancelRuns cancels the unfinished runs of a group.

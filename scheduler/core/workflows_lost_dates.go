@@ -60,8 +60,9 @@ func (fs *workflows) recordSplit(j *job, t tiling) {
 		return
 	}
 	fs.editJob(j).PastSchedules = t.timeline.PastSchedules()
+	j.timeline = t.timeline
 	if err := fs.runs.setSchedule(j); err != nil {
-		panic(err) // they were parsed before
+		panic(err) // it parses nothing, since j.timeline has all the schedules
 	}
 	if t.coverage != nil {
 		fs.runs.setCoverage(j, t.coverage)

@@ -201,7 +201,7 @@ func (p *process) open(ctx context.Context) error {
 	}
 	registry := prometheus.NewRegistry()
 	executors := p.executorOptions(sum)
-	p.connect(executors, nil) // only to export its metrics, all 0 for now
+	p.connect(executors, nil) // only to export its metrics, which start at 0
 	gateStats := newGateMetrics()
 	p.gates = gate.New(gate.Options{
 		Deliver:    p.deliver,

@@ -122,8 +122,11 @@ func (s *slot) add(t *record.Task, gen uint32, g *liveRollout) {
 		}
 		return
 	}
-	s.ready = s.ready || gen == g.gen && engine.IsProven(t)
-	s.rollbackReady = s.rollbackReady || g.rollbackGen != 0 && gen == g.rollbackGen && engine.IsProven(t)
+	if engine.IsProven(t) {
+		isOfRollback := g.rollbackGen != 0 && gen == g.rollbackGen
+		s.ready = s.ready || gen == g.gen
+		s.rollbackReady = s.rollbackReady || isOfRollback
+	}
 	other := t
 	if s.newest == nil || s.prefers(t, gen, g.wantedGen()) {
 		other = s.newest

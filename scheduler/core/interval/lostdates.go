@@ -27,6 +27,9 @@ const (
 	maxNamedRanges = 20
 )
 
+// utcMidnights is midnights, parsed.
+var utcMidnights, _ = cron.Parse(midnights, "")
+
 // Losses returns the losses whose intervals overlap the time from one second up to another, in order.
 func (t *Timeline) Losses(from, to int64) (losses []*Loss) {
 	seen := minTime
@@ -109,11 +112,7 @@ func (e era) dueDates(first, end time.Time) (dates []time.Time) {
 
 // atMidnights returns an era that is due on every date, in the same zone.
 func (e era) atMidnights() era {
-	schedule, err := cron.Parse(midnights, e.zone)
-	if err != nil {
-		panic(err) // the zone was loaded before
-	}
-	return era{schedule: schedule, cron: midnights, zone: e.zone}
+	return era{schedule: utcMidnights.In(e.schedule.Location()), cron: midnights, zone: e.zone}
 }
 
 // spansOf returns the time that the era's intervals cover for each date that has any. The last one ends at through.

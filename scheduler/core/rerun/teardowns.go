@@ -142,7 +142,8 @@ func (p *planner) checkTeardownValues(kept []*record.ResolvedTask) error {
 		stays[s.Task] = s.State.Terminal()
 	}
 	for _, n := range p.Graph.Teardowns {
-		if stays[n.Name] || !p.isOutstanding(n) || !p.earlierTask(n).State.IsFailure() && p.Earlier.StartedAt != 0 {
+		isOnlyRequested := p.Earlier.StartedAt != 0 && !p.earlierTask(n).State.IsFailure()
+		if stays[n.Name] || !p.isOutstanding(n) || isOnlyRequested {
 			continue
 		}
 		for _, source := range n.Needs {
