@@ -27,6 +27,8 @@ type TaskProgress struct {
 	Needs  []string `json:"needs,omitempty"`  // its upstream tasks
 	When   When     `json:"when,omitempty"`   // how the upstream tasks must have ended
 	Undoes []string `json:"undoes,omitempty"` // for a teardown, the tasks that it undoes
+	// Only when one finished run is read: present if this teardown may have left resources behind.
+	Repair *TeardownRepair `json:"repair,omitempty"`
 	// State of the task: waiting, running, succeeded, failed, cancelled, skipped or upstream_failed.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"` // why the task is in its state, for people
@@ -60,6 +62,12 @@ type ItemProgress struct {
 	Earlier   string     `json:"earlier,omitempty"`    // ID of the workflow's run from which a rerun has kept the item
 	StartedAt *time.Time `json:"started_at,omitempty"` // when its run started
 	EndedAt   *time.Time `json:"ended_at,omitempty"`   // when its run ended
+}
+
+// TeardownRepair has the command lines that resolve an unsuccessful teardown. One that would be rejected is absent.
+type TeardownRepair struct {
+	Retry string `json:"retry,omitempty"` // runs the teardown again
+	Mark  string `json:"mark,omitempty"`  // records that you have removed the resources by hand
 }
 
 // ItemLabel names an item of a mapped task for people: transform[apac].
@@ -103,6 +111,8 @@ func (i RunInterval) layout() string {
 type Gap struct {
 	RunInterval
 	Command string `json:"command"` // command line that fills the gap
+	// What you must do before the command is accepted, such as "resume the workflow"; usually absent.
+	Prerequisite string `json:"prerequisite,omitempty"`
 	// Only in a list of lost dates: those that no run gets, because this one interval spans a change of schedule.
 	Lost *LostDates `json:"lost,omitempty"`
 }

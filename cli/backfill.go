@@ -144,7 +144,7 @@ func gapsCommand(a *app) *cobra.Command {
 				return err
 			}
 			for _, gap := range lost {
-				a.warn(gap.Lost.Warning)
+				a.warn(gap.Lost.Warning + prefixed("; first ", gap.Prerequisite))
 			}
 			return a.show(page.Items, func() {
 				printGaps(a.output, args[0], page.Items, len(page.Items))
@@ -177,6 +177,9 @@ func printGaps(o *output, job string, gaps []api.Gap, limit int) {
 	earlier := max(len(gaps)-limit, 0)
 	for _, gap := range gaps[earlier:] {
 		o.printf("No successful run covers %s:\n  %s\n", gap.Describe(), gap.Command)
+	}
+	if len(gaps) > 0 && gaps[0].Prerequisite != "" {
+		o.printf("Before a backfill, %s.\n", gaps[0].Prerequisite)
 	}
 	if earlier > 0 {
 		o.printf("`perigee workflow gaps %s` lists %s.\n", job, english.Count(earlier, "earlier gap"))

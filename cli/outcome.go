@@ -85,6 +85,9 @@ func printDeployEnd(o *output, end *api.Deploy) {
 	}
 	// "was rolled back by ann", not "was rolled back; rolled back by ann".
 	reason := strings.TrimSuffix(end.Reason, ".")
+	if _, isRepeated := o.warned.Load(end.Reason); isRepeated {
+		reason = ""
+	}
 	if state, _ := strings.CutPrefix(outcomePhrase(string(end.State)),
 		"was "); strings.HasPrefix(reason, state+" by ") {
 		text += strings.TrimPrefix(reason, state)

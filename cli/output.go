@@ -30,6 +30,7 @@ type output struct {
 	apiURL       func() string  // address of the scheduler in use, for links to its manual; may be nil
 	onDisconnect func(error)    // called when a stream is lost, before it reconnects; may be nil
 	onWarnings   func([]string) // gets the warnings too; may be nil
+	warned       sync.Map       // has each printed warning as a key
 }
 
 // outputFormats are the values of --output.
@@ -165,6 +166,7 @@ func (o *output) warn(warnings ...string) {
 		o.onWarnings(warnings)
 	}
 	for _, warning := range warnings {
+		o.warned.Store(warning, true)
 		fmt.Fprintln(o.Err, o.paint(yellow, "warning:"), o.linkManual(plain.Line(warning)))
 	}
 }

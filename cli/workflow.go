@@ -129,14 +129,18 @@ func printWorkflowRun(o *output, r *api.WorkflowRun, definition string) {
 
 // printTeardownRepairs prints the commands that resolve the unsuccessful teardowns of a finished run.
 func printTeardownRepairs(o *output, r *api.WorkflowRun) {
-	if r.StartedAt == nil || r.EndedAt == nil {
-		return
-	}
 	for _, t := range r.Tasks {
-		if isUnsuccessful := t.State == "failed" || t.State == "cancelled"; isUnsuccessful && len(t.Undoes) > 0 {
-			o.printf("\nThe teardown %[1]s did not succeed, so resources may remain.\n"+
-				"  To retry it:               perigee workflow rerun %[2]s/%[3]s --task %[1]s\n"+
-				"  After cleaning up by hand: perigee workflow mark %[2]s/%[3]s %[1]s\n", t.Name, r.Job, r.ID)
+		if t.Repair == nil {
+			continue
+		}
+		o.printf("\nResources that the teardown %s removes may remain.\n", t.Name)
+		if t.Repair.Retry != "" {
+			o.printf("  To retry it:               %s\n", t.Repair.Retry)
+		} else {
+			o.println("  It cannot be retried in this run, so remove them by hand.")
+		}
+		if t.Repair.Mark != "" {
+			o.printf("  After cleaning up by hand: %s\n", t.Repair.Mark)
 		}
 	}
 }

@@ -67,8 +67,8 @@ func (s *handlerDeps) resolveGroup(
 
 // isRetry reports whether core has a stored response for the request, which then needs no lookups.
 func isRetry(ctx context.Context, v *engine.View) bool {
-	in := writeRequestOf(ctx)
-	return in.key != "" && v.StoredReply(record.ScopedKey(in.keyOwner, in.key)) != nil
+	in, isWrite := ctx.Value(writeRequestKey{}).(*writeRequest)
+	return isWrite && in.key != "" && v.StoredReply(record.ScopedKey(in.keyOwner, in.key)) != nil
 }
 
 // inSpec moves the locations of a spec's errors from body to body.spec.

@@ -61,9 +61,12 @@ func (s workflowHandlers) getWorkflowRun(
 		return nil, err
 	}
 	if tasks == nil { // the values are gone with the child runs
-		return reply(reader.apiRun(ctx, w, reader.outcomes(ctx, w))), nil
+		out := reader.apiRun(ctx, w, reader.outcomes(ctx, w))
+		s.addTeardownRepairs(ctx, v, w, &out)
+		return reply(out), nil
 	}
 	out := reader.apiRun(ctx, w, tasks)
+	s.addTeardownRepairs(ctx, v, w, &out)
 	holders := sync.OnceValue(func() map[string][]*record.Run { return s.poolHolders(v) })
 	for i, t := range tasks {
 		out.Tasks[i].Values = t.Values()

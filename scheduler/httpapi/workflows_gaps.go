@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -28,7 +29,7 @@ func (s workflowHandlers) listGaps(
 	job, coverage, gaps := v.Job(in.key()), v.Coverage(in.key()), []api.Gap{}
 	timeline, since := s.timelineOf(v, job), interval.KnownSince(coverage)
 	if timeline != nil && in.LostDates {
-		return singlePage(lostDates(job.Key, timeline)), nil
+		return singlePage(lostDates(job, timeline)), nil
 	}
 	if timeline == nil || since == 0 {
 		return singlePage(gaps), nil
@@ -43,17 +44,31 @@ func (s workflowHandlers) listGaps(
 	through := timeline.Before(max(job.DecidedThrough, timeline.RemovedAt()) + 1)
 	for _, gap := range interval.Gaps(spans, since, through) {
 		gaps = append(gaps, api.Gap{RunInterval: runInterval(gap.Since, gap.Through, timeline.Zone(gap.Since)),
-			Command: timeline.BackfillCommand(job.Key, gap.Since, gap.Through)})
+			Command:      timeline.BackfillCommand(job.Key, gap.Since, gap.Through),
+			Prerequisite: backfillPrerequisite(job, timeline)})
 	}
 	return singlePage(gaps), nil
 }
 
+// backfillPrerequisite returns what a user must do before a workflow accepts a backfill, or "".
+func backfillPrerequisite(job *record.Job, timeline *interval.Timeline) string {
+	var steps []string
+	if timeline.RemovedAt() != 0 {
+		steps = append(steps, "deploy the workflow with a schedule")
+	}
+	if job.Paused {
+		steps = append(steps, "resume the workflow")
+	}
+	return strings.Join(steps, " and ")
+}
+
 // lostDates returns the intervals of a workflow in which dates have no run.
-func lostDates(job string, timeline *interval.Timeline) []api.Gap {
+func lostDates(job *record.Job, timeline *interval.Timeline) []api.Gap {
 	all := []api.Gap{}
 	for _, loss := range timeline.Losses(math.MinInt64, math.MaxInt64) {
 		gap := api.Gap{RunInterval: runInterval(loss.Since, loss.Through, timeline.Zone(loss.Since)),
-			Command: loss.SplitCommand(job), Lost: &api.LostDates{Warning: loss.Warning(job)}}
+			Command: loss.SplitCommand(job.Key), Prerequisite: backfillPrerequisite(job, timeline),
+			Lost: &api.LostDates{Warning: loss.Warning(job.Key)}}
 		for _, date := range loss.Dates {
 			gap.Lost.Dates = append(gap.Lost.Dates, date.Format(time.DateOnly))
 		}

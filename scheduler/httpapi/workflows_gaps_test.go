@@ -20,19 +20,13 @@ const (
 		"Tasks that rely on PARAM_DATE miss that day; once that run has ended, `" + splitCommand + "` runs it"
 )
 
-// advanceClock lets time pass, in which the scheduler does what is due.
-func advanceClock(d time.Duration) {
-	time.Sleep(d)
-	bubble.Wait()
-}
-
 // beginLateSchedule returns a world whose workflow is due at 23:59 and had a run, and a spec that is due at midnight.
 func beginLateSchedule(t *testing.T) (w *world, early string) {
 	w = begin(t)
 	w.put(dailyJob, dailyWorkflow("59 23 * * *", "UTC", ""))
 	w.mustCLI("", "run", dailyJob)
 	w.endLoad(0)
-	advanceClock(time.Minute)
+	bubble.Advance(time.Minute)
 	return w, dailyWorkflow("0 0 * * *", "UTC", "")
 }
 
@@ -48,7 +42,7 @@ func testLostDate_IsNamedAndCanBeRun(t *testing.T) {
 		require.Contains(t, stderr, want)
 	}
 	requireStderr("has not ended yet", split...)
-	advanceClock(24 * time.Hour)
+	bubble.Advance(24 * time.Hour)
 	requireStderr("has not ended yet", split...)
 	require.Equal(t, "2027-01-12", w.endLoad(0)["date"])
 
@@ -104,4 +98,27 @@ func testBackfill_NamesTheRunThatCoversItsRange(t *testing.T) {
 	w.put(dailyJob, dailyWorkflow("0 0 * * 5", "UTC", ""))
 	_, _, stderr := w.runCLI("", "workflow", "backfill", dailyJob, "--from", "2027-01-03", "--to", "2027-01-04")
 	require.Contains(t, stderr, "the run dated 2027-01-01 covers 2027-01-01 00:00 UTC to 2027-01-08 00:00 UTC")
+}
+
+func TestLostDate_IsPrintedOnceByADeploy(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, early := beginLateSchedule(t)
+		code, stdout, stderr := w.runCLI(early, "deploy", "-", "--yes")
+		require.Zero(t, code, stderr)
+		require.Equal(t, 1, strings.Count(stdout+stderr, "gets the date 2027-01-13"), stdout+stderr)
+	})
+}
+
+func TestGaps_SayWhatABackfillNeedsFirst(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.put(dailyJob, dailyWorkflow("0 0 * * *", "UTC", ""))
+		w.mustCLI("", "run", dailyJob)
+		w.endLoad(1)
+		require.NotContains(t, w.mustCLI("", "workflow", "gaps", dailyJob), "Before a backfill")
+		w.put(dailyJob, dailyWorkflow("", "", ""))
+		w.mustCLI("", "pause", dailyJob)
+		require.Contains(t, w.mustCLI("", "workflow", "gaps", dailyJob),
+			"Before a backfill, deploy the workflow with a schedule and resume the workflow.\n")
+	})
 }

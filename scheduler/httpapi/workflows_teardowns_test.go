@@ -192,3 +192,21 @@ func TestTeardown_AfterASetupOnAnUnreachableAgentNeedsAttention(t *testing.T) {
 		require.Empty(t, w.attention(replicaJob))
 	})
 }
+
+func TestTeardown_ShowPrintsOnlyCommandsThatAreAccepted(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginWithTeardown(t)
+		repaired, stranded := replicaJob+"/"+w.runWithTeardown(1), replicaJob+"/"+w.runWithTeardown(1)
+		w.mustCLI("", "workflow", "rerun", repaired, "--task", "drop")
+		require.NotContains(t, w.mustCLI("", "workflow", "show", repaired), "may remain.", "its retry is running")
+		w.endReplicaTask("drop", 0)
+		require.NotContains(t, w.mustCLI("", "workflow", "show", repaired), "may remain.")
+
+		w.put(replicaJob, `{"kind": "workflow", "tasks": {"create": {`+work+`}}}`)
+		shown := w.mustCLI("", "workflow", "show", stranded)
+		require.NotContains(t, shown, "perigee workflow rerun", "the workflow no longer has the teardown")
+		require.Contains(t, shown, "perigee workflow mark "+stranded+" drop")
+		w.mustCLI("", "workflow", "mark", stranded, "drop")
+		require.NotContains(t, w.mustCLI("", "workflow", "show", stranded), "may remain.")
+	})
+}
