@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
@@ -190,7 +191,8 @@ func (p *problems) checkUpdate(u *Update) {
 	p.forbid(u.StopFirst && blueGreen, "update.stop_first",
 		"a blue-green deploy always starts a complete second set")
 	p.forbid(u.Surge != "" && blueGreen, "update.surge", "a blue-green deploy always starts a complete second set")
-	p.forbid(len(u.Batch) > 0 && blueGreen, "update.batch",
+	isPartialBatch := len(u.Batch) > 0 && !slices.Equal(u.Batch, Portions{"100%"}) // the API shows 100% as the default
+	p.forbid(isPartialBatch && blueGreen, "update.batch",
 		"a blue-green deploy starts its whole set at once; `batch: null` removes an inherited value")
 	p.forbid(u.MaxUnavailable != "" && blueGreen, "update.max_unavailable",
 		"a blue-green deploy keeps the old set serving until it switches")

@@ -373,3 +373,19 @@ func TestOversizedSpecIsRejected(t *testing.T) {
 	_, err = api.DecodeSpec(applyPatch(t, service, string(b)))
 	require.ErrorContains(t, err, "bytes as canonical JSON: at most 131072 are allowed")
 }
+
+// Users save the spec that the API shows, with its defaults, as a job file.
+func TestValidate_AcceptsTheDefaultsOfEachStrategy(t *testing.T) {
+	t.Parallel()
+	for _, update := range []*api.Update{
+		{Strategy: api.StrategyRolling},
+		{Strategy: api.StrategyRolling, StopFirst: true},
+		{Strategy: api.StrategyCanary, Steps: []api.Step{{Instances: "1"}}},
+		{Strategy: api.StrategyBlueGreen},
+	} {
+		s, err := api.DecodeSpec([]byte(service))
+		require.NoError(t, err)
+		s.Update = update
+		require.Empty(t, s.WithDefaults().Validate(), "%+v", update)
+	}
+}
