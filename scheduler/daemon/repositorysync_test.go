@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -108,7 +109,10 @@ func testRepositories_ScalingByHandIsDrift(t *testing.T) {
 	p.eventually("it is deployed", func() bool { return p.checkRepository("shop").Sync[api.SyncSynced] == 1 })
 	r.Commit("Scale", map[string]string{"a.yaml": file + "instances: 2\n"})
 	require.Empty(t, p.checkRepository("shop").Trouble())
-	_, err := p.ScaleJob(t.Context(), "shop/prod/a", 3, client.WriteOptions{})
+	_, err := p.ScaleJobFor(t.Context(), "shop/prod/a", 4, time.Hour, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Empty(t, p.checkRepository("shop").Trouble(), "a temporary scale ends by itself")
+	_, err = p.ScaleJob(t.Context(), "shop/prod/a", 3, client.WriteOptions{})
 	require.NoError(t, err)
 	require.Equal(t, "shop/prod/a: scaled by hand to 3, and its file has instances: 2",
 		p.checkRepository("shop").Trouble())

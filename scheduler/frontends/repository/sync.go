@@ -185,8 +185,11 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 		return api.SyncRemoved, "removed by hand"
 	}
 	matches := a.matches(j, current)
-	scaled := j.Instances != nil && *j.Instances != job.Instances
-	scaling := job.Scaling
+	instances, scaling := job.Instances, job.Scaling
+	if timed := job.TimedScale(); timed != nil { // it ends by itself, and a commit would not end it
+		instances, scaling = timed.Instances, nil
+	}
+	scaled := j.Instances != nil && *j.Instances != instances
 	if scaling.GetDeploy() != 0 {
 		scaling = nil // it only repeats the outcome of a deploy, which may have another spec
 	}
@@ -203,7 +206,7 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 		return api.SyncFailed, a.failureDetail(j)
 	case matches:
 		return api.SyncModified, fmt.Sprintf("scaled by hand to %d, and its file has instances: %d",
-			job.Instances, *j.Instances)
+			instances, *j.Instances)
 	case a.deploy.WasEndedByPerson() && !a.precedes(j, current): // after its group had succeeded
 		return api.SyncRolledBack, describeFailure(a.deploy)
 	case j.Overtaken:
