@@ -41,10 +41,12 @@ func TestDrain_ItsDeadlineLimitsHooks(t *testing.T) {
 			}
 			require.Equal(t, []ForceKill{{Task: task.Id, Agent: task.Agent, Grace: 10_000}}, forced)
 
-			fromExecutor(MesosFinished, api.Report{Phase: api.PhaseEnd, Exited: true})
+			fromExecutor(MesosFinished, api.Report{Phase: api.PhaseEnd, Exited: true,
+				Processes: &[]api.Process{{Name: "collect", State: api.ProcessFailed, Message: "killed"}}})
 			c.run(1)
 			require.Equal(t, taskFinished, c.core.taskByID[task.Id].rec.State)
 			require.Zero(t, c.core.jobByKey[toy].live, "the command is not repeated")
+			require.Equal(t, "hook collect: killed", c.core.retention.runs.all[0].rec.Reason)
 			require.NotZero(t, c.core.holds.byHost[task.Host].rec.DrainedAt)
 		})
 	}

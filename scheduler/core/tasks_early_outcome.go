@@ -81,5 +81,15 @@ func (t *task) successNote() string {
 	if t.rec.Outcome != nil {
 		return t.rec.Message
 	}
-	return t.run.memoryNote()
+	var notes []string
+	if note := t.run.memoryNote(); note != "" {
+		notes = append(notes, note)
+	}
+	processes := t.processes()
+	for _, hook := range t.class.spec.After {
+		if p := processes[hook.Name]; p.State == api.ProcessFailed {
+			notes = append(notes, "hook "+p.Name+": "+p.Message)
+		}
+	}
+	return clip(strings.Join(notes, "; "), maxTaskReason)
 }
