@@ -40,6 +40,8 @@ type EventData struct {
 	ExitCode *int32 `json:"exit_code,omitempty"` // exit code of the task's main process, once it has ended
 	// Root cause, consequence and next step, in events about a failed deploy or run, a failing job, or a problem.
 	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
+	// When a temporary scale, pause or skip of health checks ends.
+	Until *time.Time `json:"until,omitempty"`
 	// Resources that the run was started with, in place of its job's.
 	Resources *RunResources `json:"resources,omitempty"`
 	// ID of the deploy group, webhook, token or scheduler that the event is about.

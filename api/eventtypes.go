@@ -337,7 +337,7 @@ var jobEvents = kindTable{
 	doc: "Changes that users make to a job, other than deploys, and services that keep failing. " +
 		"`actor` is the user, or `perigee` for automatic changes.",
 	always:    "job",
-	sometimes: "reason message diagnosis",
+	sometimes: "reason message until diagnosis",
 	example:   EventData{Job: "web/prod/hello", Actor: "ann"},
 	types: []typeRow{
 		{name: "created", doc: "The job is new. Its first deploy follows."},
@@ -361,8 +361,9 @@ var jobEvents = kindTable{
 			example: exampleReason("maintenance of the database"),
 		},
 		{name: "resumed", doc: "The job is no longer paused."},
-		{name: "health_skipped", doc: "The service's health checks are ignored for a time."},
-		{name: "health_checked", doc: "The service's health checks count again."},
+		{name: "health_skipped", doc: "The service's health checks are ignored up to the time in `until`."},
+		{name: "health_checked",
+			doc: "The service's health checks count again, on request or because the skip has expired."},
 		{name: "reverted", doc: "A temporary change was reverted: `message` is `scale`, `pause` or `skip-health`.",
 			always: "message reason actor", example: func(d *EventData) {
 				d.Message, d.Reason, d.Actor = "scale", "the change by ann has expired", "perigee"

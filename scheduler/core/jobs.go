@@ -91,7 +91,7 @@ func (js *jobs) pauseJob(j *job, op PauseJob, actor string) (Result, *Error) {
 	if op.Until != 0 {
 		js.setTimed(j, &record.Timed{Action: timedPause, Until: op.Until, By: actor})
 	}
-	js.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: op.Reason, Actor: actor})
+	js.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: op.Reason, Actor: actor, Until: op.Until})
 	result.Warnings = j.pausedTeardownWarnings()
 	return result, nil
 }
@@ -188,6 +188,7 @@ func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 	if uint32(op.Instances) == before {
 		js.emit(&record.Event{
 			Type: "job.scaled", Job: j.rec.Key, Actor: actor, Message: fmt.Sprintf("stays at %d instances", before),
+			Until: op.Until,
 		})
 	}
 	result.Warnings = append(warnings, js.placer.Warnings(j.target().class.placing)...)

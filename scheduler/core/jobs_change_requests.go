@@ -63,7 +63,7 @@ func (s *state) setInstancesBecause(j *job, instances uint32, actor, reason stri
 	}
 	if before != instances {
 		s.emit(&record.Event{Type: "job.scaled", Job: j.rec.Key, Actor: actor, Reason: reason,
-			Message: fmt.Sprintf("from %d to %d instances", before, instances)})
+			Message: fmt.Sprintf("from %d to %d instances", before, instances), Until: j.rec.TimedScale().GetUntil()})
 	}
 }
 

@@ -28,7 +28,7 @@ func (js *jobs) revertExpired(j *job) {
 		case timedPause:
 			js.setResumed(j, perigee)
 		case timedSkipHealth:
-			js.endSkipHealth(j)
+			js.endSkipHealth(j, perigee)
 		}
 	}
 }

@@ -21,15 +21,14 @@ func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error)
 		}
 		result := js.bumpRevision(j)
 		js.dropTimed(j, timedSkipHealth)
-		js.endSkipHealth(j)
-		js.emit(&record.Event{Type: "job.health_checked", Job: j.rec.Key, Actor: actor})
+		js.endSkipHealth(j, actor)
 		return result, nil
 	}
 	result := js.bumpRevision(j)
 	js.editJob(j).SkipHealth = true
 	js.setTimed(j, &record.Timed{Action: timedSkipHealth, Until: op.Until, By: actor})
 	js.noteHealthSkip(j)
-	js.emit(&record.Event{Type: "job.health_skipped", Job: j.rec.Key, Actor: actor})
+	js.emit(&record.Event{Type: "job.health_skipped", Job: j.rec.Key, Actor: actor, Until: op.Until})
 	for _, s := range j.slots {
 		for _, t := range s.live {
 			js.tasks.maybeMarkReady(t)
@@ -73,7 +72,7 @@ func (t *task) healthSkipWait() string {
 }
 
 // endSkipHealth applies health checks again, so unhealthy tasks stop serving.
-func (js *jobs) endSkipHealth(j *job) {
+func (js *jobs) endSkipHealth(j *job, actor string) {
 	js.editJob(j).SkipHealth = false
 	for _, s := range j.slots {
 		for _, t := range s.live {
@@ -85,6 +84,7 @@ func (js *jobs) endSkipHealth(j *job) {
 		}
 	}
 	js.touch(j)
+	js.emit(&record.Event{Type: "job.health_checked", Job: j.rec.Key, Actor: actor})
 }
 
 // healthSkipOf returns the skip that a task's executor should have. A readiness check ends no task, so it needs none.

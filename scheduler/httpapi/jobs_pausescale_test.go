@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/events/cloudevent"
 )
 
 func TestTimed_ActionsAreReportedAndRevert(t *testing.T) {
@@ -104,4 +105,29 @@ func testTimedScale_PlanAndDeployWarnAlike(t *testing.T) {
 	require.Contains(t, run("plan", 3, 2), warning)
 	require.Contains(t, run("deploy", 3, 2), warning)
 	require.Empty(t, read[api.Job](w, "/v1/jobs/"+job).Timed)
+}
+
+func TestTimed_EventsSayWhenAChangeEnds(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.deploy(shop, site(`"health": {"http": {"path": "/", "port": "http"}}`))
+		before := len(w.recentEvents("job."))
+		_, err := w.ScaleJobFor(ctx, shop, 3, time.Hour, client.WriteOptions{})
+		require.NoError(t, err)
+		_, err = w.SkipHealth(ctx, shop, time.Minute, client.WriteOptions{})
+		require.NoError(t, err)
+		_, err = w.PauseJobFor(ctx, shop, "lunch", 3*time.Hour, client.WriteOptions{})
+		require.NoError(t, err)
+		bubble.Advance(2 * time.Minute)
+		var got []string
+		for _, e := range w.recentEvents("job.")[before:] {
+			text := e.Type
+			if event := cloudevent.New("main", "1", e); event.Data.Until != nil {
+				text += " " + event.Data.Until.Sub(event.Time).Round(time.Minute).String()
+			}
+			got = append(got, text)
+		}
+		require.Equal(t, []string{"job.scaled 1h0m0s", "job.health_skipped 1m0s", "job.paused 3h0m0s", "job.reverted",
+			"job.health_checked"}, got)
+	})
 }

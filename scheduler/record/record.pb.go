@@ -5966,6 +5966,7 @@ type Event struct {
 	Resources     *RunResources `protobuf:"bytes,72,opt,name=resources,proto3" json:"resources,omitempty"`  // of a run that has its own
 	Exited        bool          `protobuf:"varint,73,opt,name=exited,proto3" json:"exited,omitempty"`       // exit_code is valid even if it is 0
 	Diagnosis     *Diagnosis    `protobuf:"bytes,210,opt,name=diagnosis,proto3" json:"diagnosis,omitempty"` // of a failure or problem
+	Until         int64         `protobuf:"varint,90,opt,name=until,proto3" json:"until,omitempty"`         // when a temporary change ends
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6166,6 +6167,13 @@ func (x *Event) GetDiagnosis() *Diagnosis {
 		return x.Diagnosis
 	}
 	return nil
+}
+
+func (x *Event) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
 }
 
 // Audit records who requested a write, how, and what it changed.
@@ -7057,7 +7065,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fIdempotentReply\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"\x8f\x05\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\xa5\x05\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x10\n" +
@@ -7083,7 +7091,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04date\x18G \x01(\tR\x04date\x12=\n" +
 	"\tresources\x18H \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
 	"\x06exited\x18I \x01(\bR\x06exited\x12;\n" +
-	"\tdiagnosis\x18\xd2\x01 \x01(\v2\x1c.perigee.record.v1.DiagnosisR\tdiagnosis\"\xa3\x01\n" +
+	"\tdiagnosis\x18\xd2\x01 \x01(\v2\x1c.perigee.record.v1.DiagnosisR\tdiagnosis\x12\x14\n" +
+	"\x05until\x18Z \x01(\x03R\x05until\"\xa3\x01\n" +
 	"\x05Audit\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x12\n" +

@@ -24,6 +24,7 @@ func New(cluster, id string, e *record.Event) api.Event {
 		Job: e.Job, Task: e.Task, Run: e.Run, Deploy: e.Deploy, Attempt: e.Attempt, Agent: e.Agent, Host: e.Host,
 		Ports: e.Ports, State: e.State, Reason: e.Reason, Message: e.Message, Actor: e.Actor, Object: e.Object,
 		Resources: e.Resources.API(), Audit: convertAudit(e.Audit), Diagnosis: e.Diagnosis.API(),
+		Until: record.OptionalTime(e.Until),
 	}
 	if strings.HasPrefix(e.Type, "task.") {
 		if e.Run == "" {
