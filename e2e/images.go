@@ -45,7 +45,7 @@ func ImageWithShell(t *testing.T) registrytest.Image {
 	return image
 }
 
-// PushGuest returns the name of an image that no main process has.
+// PushGuest pushes an image for sidecars and hooks to a new registry, and returns its name. change edits it first.
 func PushGuest(w *World, change func(*registrytest.Image)) string {
 	if err := CheckImages(); err != nil {
 		w.Skipf("no tests of container images: %v", err)

@@ -188,7 +188,7 @@ func (s *service) observeTasks(v *engine.View, r *record.Job, in *policy.Input) 
 		if engine.IsServing(r, t) {
 			instance.isReady = true
 			s.addUsage(&in.CPU, v, t, in.Now)
-		} else if t.IsUnready() && !r.IsStandby(t) {
+		} else if t.IsUnready() && !r.IsWithheld(t) {
 			s.addUsage(&in.UnreadyCPU, v, t, in.Now)
 		}
 		return true

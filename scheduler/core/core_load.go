@@ -427,7 +427,7 @@ func newCore(cfg Config) *Core {
 	c.preemption = preemption{state: s, tasks: &c.tasks}
 	s.placer.ExpectsRoomUntil = s.expectsRoomUntil
 	s.placer.PrefersCache = func(t placement.Task) bool { return t.(*task).prefersCache() }
-	s.placer.OnHold = func(t placement.Task, agent string) { s.editTask(t.(*task)).Keeps = record.Optional(agent) }
+	s.placer.OnHold = func(t placement.Task, agent string) { s.editTask(t.(*task)).HeldAgent = record.Optional(agent) }
 	c.stops = stops{state: s, offers: &c.offers, tasks: &c.tasks}
 	c.runs = runs{state: s, tasks: &c.tasks, offers: &c.offers, retention: &c.retention,
 		staged: map[uint64]stagedInput{}}

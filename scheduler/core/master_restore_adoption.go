@@ -118,7 +118,7 @@ func (j *job) wantsInstance(instance uint32) bool {
 // servingClass returns the class that an adopted task counts for. It must not count as the progress of a deploy.
 func (j *job) servingClass() *class {
 	stable := j.deploy(j.rec.Stable)
-	if j.rollout != nil && stable != nil && !j.rec.IsStandby(&record.Task{Deploy: stable.rec.Number}) {
+	if j.rollout != nil && stable != nil && !j.rec.IsWithheld(&record.Task{Deploy: stable.rec.Number}) {
 		return stable.class
 	}
 	return j.target().class

@@ -110,7 +110,7 @@ func (o *offers) place() {
 	}
 	uses := o.placer.Pass(func(t placement.Task, at placement.Place) {
 		launches[at.Use] = append(launches[at.Use], o.launch(t.(*task), at))
-		t.Record().Keeps = nil // launch has made a copy
+		t.Record().HeldAgent = nil // launch has made a copy
 	})
 	o.trace.cluster(Placing)
 	if at := o.placer.HoldQuotas(scanBudget); at != 0 {

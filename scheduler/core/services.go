@@ -143,7 +143,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 	isBetweenVersions := cl.job.rollout != nil || cl.job.hasFailedRollback()
 	rec := &record.Task{
 		Instance: instance, Attempt: s.attempts + 1, Priority: sv.priority(cl.job, int32(cl.spec.Priority)),
-		Pin: s.agent, Sole: isBetweenVersions && s.newest() == nil,
+		Pin: s.agent, OnlyTask: isBetweenVersions && s.newest() == nil,
 	}
 	isMove := s.rebalanced(cl.version()) != nil // it has one attempt, and its own backoff
 	if last := s.previousAttempt(cl.version()); last != nil && last.rec.Pin == s.agent && !isMove {
@@ -160,11 +160,11 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 			rec.NotBefore = turn
 		}
 	}
-	if rec.Sole && rec.Home == nil && rec.Retry == nil {
+	if rec.OnlyTask && rec.Home == nil && rec.Retry == nil {
 		rec.Home = record.Optional(sv.agentWithImages(s, cl))
 	}
 	sv.inheritFailures(rec, cl, s)
-	if rec.Sole && cl.job.isMovingTo(cl) {
+	if rec.OnlyTask && cl.job.isMovingTo(cl) {
 		sv.applyToInstance(cl.job, instance, cl.job.movedTo(cl.version()))
 	}
 	sv.tasks.newTask(cl, nil, rec)

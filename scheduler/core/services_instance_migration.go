@@ -101,7 +101,7 @@ func (t *task) pastEvents() (events []instance.Event) {
 	j, version := t.job, t.class.version()
 	isTarget := version == j.target().class.version()
 	isActive := t.live() && !t.stopping()
-	if t.rec.Sole && isTarget {
+	if t.rec.OnlyTask && isTarget {
 		events = append(events, j.movedTo(version))
 	}
 	if t.class.isStateful() && t.rec.LaunchedAt != 0 {
@@ -135,9 +135,9 @@ func (sv *services) replayPlace(t *task) {
 	if t.hasServed() { // which ended the wait for the places of earlier tasks
 		sv.keepOnly(t.job, t.rec.Instance, nil)
 	}
-	hasMadeWay := t.stopping() && t.rec.GetKeeps() != "" && t.rec.LaunchedAt != 0
+	hasMadeWay := t.stopping() && t.rec.GetHeldAgent() != "" && t.rec.LaunchedAt != 0
 	if hasMadeWay {
-		sv.addPlace(t, t.rec.GetKeeps())
+		sv.addPlace(t, t.rec.GetHeldAgent())
 	} else {
 		sv.keepPlaceOfCrashed(t)
 	}

@@ -115,7 +115,7 @@ func (sv *services) agentWithImages(s *slot, next *class) string {
 	if old == nil || old.class.version() == next.version() || !prefersSameAgents(old.class, next) {
 		return ""
 	}
-	if agent := cmp.Or(old.rec.GetKeeps(), old.rec.Agent); sv.hasPulled(agent, next, s) {
+	if agent := cmp.Or(old.rec.GetHeldAgent(), old.rec.Agent); sv.hasPulled(agent, next, s) {
 		return agent
 	}
 	return ""

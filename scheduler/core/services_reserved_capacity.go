@@ -15,7 +15,7 @@ import (
 
 // keepPlace records the agent that the stop of a task has counted on.
 func (sv *services) keepPlace(old *task, agent string) {
-	sv.editTask(old).Keeps = record.Optional(agent)
+	sv.editTask(old).HeldAgent = record.Optional(agent)
 	place := sv.addPlace(old, agent)
 	sv.placer.Keep(old.job.siblings, sv.placesOf(old.job, old.rec.Instance, place))
 }
@@ -139,7 +139,7 @@ func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (plac
 	if old.IsRestart {
 		next = cmp.Or(j.classOf(d.class.version()), next)
 	}
-	wasWithheld := j.rec.IsStandby(&record.Task{Deploy: old.Deploy})
+	wasWithheld := j.rec.IsWithheld(&record.Task{Deploy: old.Deploy})
 	if t := cmp.Or(s.onVersion(next.version()), s.newest()); t != nil && t.isWithheld() == wasWithheld {
 		next, isLaunched = t.class, t.launched()
 	}

@@ -26,7 +26,7 @@ func (t *task) isPinned() bool { return t.job.isPerAgent() || t.class.isStateful
 // wasRestarted reports whether the reconciler has stopped a task for another of its version.
 func (t *task) wasRestarted() bool { return t.rec.Successor == t.class.generation }
 
-func (t *task) isWithheld() bool { return t.job.rec.IsStandby(t.rec) }
+func (t *task) isWithheld() bool { return t.job.rec.IsWithheld(t.rec) }
 
 // newTask creates a pending task. rec has its instance or run, and the attempt. Its message, if any, says why the
 // task before it could not start.

@@ -110,5 +110,5 @@ func (t *task) agentToAvoid() string {
 // prefersCache reports whether a task is a rollback's first attempt for an instance that is down. A download that hangs
 // would prolong that.
 func (t *task) prefersCache() bool {
-	return t.rec.Sole && t.rec.Retry == nil && t.job.rollout.isRollback()
+	return t.rec.OnlyTask && t.rec.Retry == nil && t.job.rollout.isRollback()
 }

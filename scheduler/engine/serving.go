@@ -23,7 +23,7 @@ func IsEndpoint(r *record.Job, t *record.Task) bool {
 
 // deployMayServe reports whether a blue-green deploy allows the tasks of t's deploy to serve. r may be nil.
 func deployMayServe(r *record.Job, t *record.Task) bool {
-	return r == nil || !r.IsStandby(t)
+	return r == nil || !r.IsWithheld(t)
 }
 
 // Serving returns the tasks in a job's endpoints, by instance and id.

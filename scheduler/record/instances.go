@@ -34,8 +34,8 @@ func (j *Job) HasInstance(instance uint32) bool {
 	return ok
 }
 
-// IsStandby reports whether a task is in the set of a blue-green deploy that is not in the endpoints.
-func (j *Job) IsStandby(t *Task) bool {
+// IsWithheld reports whether a task is in the set of a blue-green deploy that is not in the endpoints.
+func (j *Job) IsWithheld(t *Task) bool {
 	return t.Deploy == j.Withheld || (j.ServingOnly != 0 && j.ServingOnly != t.Deploy)
 }
 

@@ -4917,7 +4917,7 @@ type Task struct {
 	Infrastructure  bool   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
 	Replace         bool   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
 	MustRestart     bool   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance; for earlier releases
+	OnlyTask        bool   `protobuf:"varint,100,opt,name=only_task,json=sole,proto3" json:"only_task,omitempty"`      // created during a deploy or rollback as the only task of its instance; for earlier releases
 	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has overlapped with it
 	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
 	AnswersPings    bool   `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`        // its executor has said so in a report
@@ -4969,7 +4969,7 @@ type Task struct {
 	Pin          string  `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`         // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	Keeps       *string    `protobuf:"bytes,67,opt,name=keeps,proto3,oneof" json:"keeps,omitempty"`
+	HeldAgent   *string    `protobuf:"bytes,67,opt,name=held_agent,json=keeps,proto3,oneof" json:"held_agent,omitempty"`
 	ReplaceWait *string    `protobuf:"bytes,88,opt,name=replace_wait,proto3,oneof" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
 	Outputs     uint32     `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
 	NoOutputs   uint32     `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
@@ -5258,9 +5258,9 @@ func (x *Task) GetMustRestart() bool {
 	return false
 }
 
-func (x *Task) GetSole() bool {
+func (x *Task) GetOnlyTask() bool {
 	if x != nil {
-		return x.Sole
+		return x.OnlyTask
 	}
 	return false
 }
@@ -5587,9 +5587,9 @@ func (x *Task) GetPin() string {
 	return ""
 }
 
-func (x *Task) GetKeeps() string {
-	if x != nil && x.Keeps != nil {
-		return *x.Keeps
+func (x *Task) GetHeldAgent() string {
+	if x != nil && x.HeldAgent != nil {
+		return *x.HeldAgent
 	}
 	return ""
 }
@@ -6925,7 +6925,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xec\x19\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xfb\x19\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -6971,8 +6971,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\astarted\x18\x1e \x01(\bR\astarted\x12&\n" +
 	"\x0einfrastructure\x18\x1f \x01(\bR\x0einfrastructure\x12\x18\n" +
 	"\areplace\x18* \x01(\bR\areplace\x12\"\n" +
-	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x12\n" +
-	"\x04sole\x18d \x01(\bR\x04sole\x12\x1f\n" +
+	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x17\n" +
+	"\tonly_task\x18d \x01(\bR\x04sole\x12\x1f\n" +
 	"\n" +
 	"overlapped\x18\xb4\x01 \x01(\bR\n" +
 	"overlapped\x12\x1c\n" +
@@ -7020,8 +7020,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
 	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
 	"\x04home\x180 \x01(\tH\x03R\x04home\x88\x01\x01\x12\x10\n" +
-	"\x03pin\x18A \x01(\tR\x03pin\x12\x19\n" +
-	"\x05keeps\x18C \x01(\tH\x04R\x05keeps\x88\x01\x01\x12'\n" +
+	"\x03pin\x18A \x01(\tR\x03pin\x12\x1e\n" +
+	"\n" +
+	"held_agent\x18C \x01(\tH\x04R\x05keeps\x88\x01\x01\x12'\n" +
 	"\freplace_wait\x18X \x01(\tH\x05R\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
@@ -7044,8 +7045,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\r_lost_api_urlB\x0e\n" +
 	"\f_ready_checkB\b\n" +
 	"\x06_avoidB\a\n" +
-	"\x05_homeB\b\n" +
-	"\x06_keepsB\x0f\n" +
+	"\x05_homeB\r\n" +
+	"\v_held_agentB\x0f\n" +
 	"\r_replace_waitB\f\n" +
 	"\n" +
 	"_processesB\x12\n" +

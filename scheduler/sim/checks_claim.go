@@ -136,8 +136,8 @@ func (d *decision) checkOvertaking() {
 func (d *decision) isAtHoldLimit(t *record.Task) bool {
 	held := map[string]bool{}
 	for _, o := range d.live.byKey {
-		if o.State == taskPending && o.GetKeeps() != "" && isProduction(o.Job) {
-			held[o.GetKeeps()] = true
+		if o.State == taskPending && o.GetHeldAgent() != "" && isProduction(o.Job) {
+			held[o.GetHeldAgent()] = true
 		}
 	}
 	return !isProduction(t.Job) && len(held) >= max(len(d.hosts)/2, 1)
@@ -160,7 +160,7 @@ func (d *decision) sitesAfterRuns(t *record.Task) []site {
 // is held for the waiting task itself is no obstacle to it.
 func (d *decision) mayKeepPlace(at site, waiting *record.Task) bool {
 	for s, old := range d.c.tasks.stoppedFirst {
-		isThere := old.GetKeeps() == at.id || old.Agent == at.id
+		isThere := old.GetHeldAgent() == at.id || old.Agent == at.id
 		if isThere && old.Id != waiting.Id && d.wants(s) && !d.isServed(s) {
 			return true
 		}

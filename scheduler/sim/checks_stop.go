@@ -184,7 +184,7 @@ func (d *decision) checkKeptPlaces() {
 	})
 	for _, taker := range d.launched {
 		for at, old := range d.displaced {
-			if taker.Agent != old.GetKeeps() || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
+			if taker.Agent != old.GetHeldAgent() || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
 				continue
 			}
 			l, spec := d.layout(), d.layout().targetOf(d.job(at.job))

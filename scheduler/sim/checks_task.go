@@ -97,7 +97,7 @@ func (c *checks) taskWritten(before, after *record.Task) {
 		tc.ready = append(tc.ready, after)
 		delete(tc.stoppedFirst, slotOf(after))
 	}
-	if after.GetKeeps() != before.GetKeeps() {
+	if after.GetHeldAgent() != before.GetHeldAgent() {
 		tc.stoppedFirst[slotOf(after)] = after
 	}
 	if before.Run == "" && before.Ready && before.StopAt == 0 && after.StopAt != 0 {

@@ -75,5 +75,5 @@ func (d *decision) observePulls() {
 
 // replacementHasImage reports whether an image has run where a stopped task keeps a place for its replacement.
 func (d *decision) replacementHasImage(t *record.Task, image string) bool {
-	return d.c.tasks.pulled[agentImage{cmp.Or(t.GetKeeps(), t.Agent), image}]
+	return d.c.tasks.pulled[agentImage{cmp.Or(t.GetHeldAgent(), t.Agent), image}]
 }

@@ -273,7 +273,7 @@ func (p *Placer) holdForPinned(l *lane) {
 func (p *Placer) addHold(l *lane, t Task, cl *Class, a *agent, wait int64) *claim {
 	c := p.addClaim(a, cl, offerWait)
 	c.task, c.lane, c.since, c.backfillUntil = t, l, p.now, p.now+wait
-	if p.OnHold != nil && t.Record().GetKeeps() != a.id {
+	if p.OnHold != nil && t.Record().GetHeldAgent() != a.id {
 		p.OnHold(t, a.id)
 	}
 	return c
@@ -282,7 +282,7 @@ func (p *Placer) addHold(l *lane, t Task, cl *Class, a *agent, wait int64) *clai
 // resumeHolds gives newly queued tasks the holds that they have recorded, as after a failover.
 func (p *Placer) resumeHolds() {
 	for _, t := range p.recordedHolds {
-		a, cl := p.agents[t.Record().GetKeeps()], t.Class()
+		a, cl := p.agents[t.Record().GetHeldAgent()], t.Class()
 		if !t.Placement().queued || a == nil || a.claim != nil {
 			continue
 		}

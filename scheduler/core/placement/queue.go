@@ -135,7 +135,7 @@ func (p *Placer) Enqueue(t Task) {
 		p.addPin(l, t, pin)
 	}
 	t.Placement().queued = true
-	if t.Record().GetKeeps() != "" {
+	if t.Record().GetHeldAgent() != "" {
 		p.recordedHolds = append(p.recordedHolds, t)
 	}
 	p.unblockForShares(key.class)

@@ -179,7 +179,7 @@ func (t *trial) vacateLeftovers(instance int) {
 	s := &t.slots[instance]
 	s.tasks = slices.DeleteFunc(s.tasks, func(task *record.Task) bool {
 		isUnproven := task.ReadyAt == 0 && t.job.Stable != 0 && t.generation(task.Deploy) > t.job.Stable
-		isLeftover := task.StopAt != 0 || isUnproven || t.job.IsStandby(task)
+		isLeftover := task.StopAt != 0 || isUnproven || t.job.IsWithheld(task)
 		if isLeftover {
 			t.Vacate(task, false, t.specOf(task))
 		}

@@ -100,7 +100,7 @@ func cutOffMaster(w *world, _ *task) {
 
 // isStillOwed reports whether nothing but the outage could have taken a task out of the endpoints.
 func (w *world) isStillOwed(t *task) bool {
-	return !t.isStopping() && w.wants(t.Instance) && !w.job.IsStandby(t.Task) &&
+	return !t.isStopping() && w.wants(t.Instance) && !w.job.IsWithheld(t.Task) &&
 		(!t.process.hasEnded || t.process.isStopping)
 }
 
