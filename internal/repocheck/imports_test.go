@@ -37,13 +37,14 @@ var mayImport = map[string][]string{
 	"scheduler/query": aboveEngine("scheduler/discovery/directory", "scheduler/tasks/usage/rollup",
 		"scheduler/auth/identity", "scheduler/verify/sources"),
 	"scheduler/problemscan": aboveEngine("scheduler/query/attention", "scheduler/store/lease"),
+	"scheduler/tokenuse":    aboveEngine(),
 	"scheduler/verify":      aboveEngine("scheduler/discovery/directory", "config"),
 	"scheduler/store":       aboveEngine("scheduler/mesos", "config", "scheduler/tasks/usage/rollup"),
 	"scheduler/frontends": aboveEngine("scheduler/verify/resolve", "config", "migrate", "executor/process",
 		"scheduler/discovery", "scheduler/freshness"),
 	"scheduler/httpapi": aboveEngine("scheduler/auth/secrets", "scheduler/discovery", "scheduler/events/cloudevent",
 		"scheduler/query", "scheduler/store/backup", "scheduler/store/lease", "scheduler/tasks", "scheduler/verify",
-		"scheduler/auth/identity", "scheduler/freshness"),
+		"scheduler/auth/identity", "scheduler/freshness", "scheduler/tokenuse"),
 
 	// These are stricter than the directory that contains them.
 	"scheduler/autoscale/policy":    {},
@@ -67,6 +68,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 		"scheduler/store/history", "scheduler/events/eventlog", "scheduler/events/webhook", "scheduler/events/firehose",
 		"scheduler/frontends/repository", "scheduler/frontends/marathon", "scheduler/verify/resolve",
 		"scheduler/autoscale", "scheduler/verify/sources", "scheduler/query/attention", "scheduler/problemscan",
+		"scheduler/tokenuse",
 	}},
 	{[]string{"devcluster"}, []string{".", "cli", "compat", "scheduler/sim", "e2e", "packaging"}},
 	{

@@ -373,10 +373,10 @@ func (p *process) run(ctx context.Context) error {
 	// Webhooks, the firehose and token uses stop before the engine, because they save their state through it.
 	components := []Component{
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
-		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
+		{"webhooks", p.webhooks.Run}, {"token uses", p.api.TokenUses().Run}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", scanner.Run}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
 		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
-		{"sources", p.api.RunSourceChecks},
+		{"sources", p.api.Sources().Run},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})
@@ -415,7 +415,7 @@ func (p *process) saveBeforeStepDown(ctx context.Context) {
 		wg.Go(func() { p.repositories.Leave(ctx) })
 	}
 	wg.Wait()
-	p.api.SaveTokenUses(ctx)
+	p.api.TokenUses().Save(ctx)
 }
 
 // notifyReady calls Ready when the scheduler is ready. It does not wait for Mesos, which may start later.

@@ -119,7 +119,7 @@ func (s *authenticator) identifyByToken(r *http.Request, c *caller, text string)
 	c.token = true
 	c.Principal = access.Principal{ID: t.Id, Name: tokenDisplayName(t), Grants: []access.Grant{grantOf(t)}}
 	c.expiresAt = t.ExpiresAt
-	s.uses.add(core.TokenUse{ID: t.Id, From: c.from, At: now})
+	s.uses.saver.Add(core.TokenUse{ID: t.Id, From: c.from, At: now})
 	return nil
 }
 

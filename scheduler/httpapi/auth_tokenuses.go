@@ -2,103 +2,36 @@ package httpapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/tokenuse"
 )
 
 const (
 	// tokenUsesPath is where a standby reports the tokens used with it to the leader.
 	tokenUsesPath = schedulerPath + "/token-uses"
-	// usesSaveInterval is how often to save the uses of tokens.
-	usesSaveInterval = time.Minute
-	// usesTimeout bounds a save, including the last one at shutdown.
-	usesTimeout = 3 * time.Second
 	// maxUsesBody is enough for the maximum number of tokens.
 	maxUsesBody = 4 << 20
 )
 
-// tokenUses holds the unsaved uses of tokens: the last time and address for each. It contains only
-// existing tokens.
+// tokenUses passes the uses of tokens from standbys to the leader's saver.
 type tokenUses struct {
 	*peers
-	mu   sync.Mutex
-	last map[string]core.TokenUse // by id
+	saver *tokenuse.Saver
 }
 
-func (u *tokenUses) add(uses ...core.TokenUse) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.last == nil {
-		u.last = map[string]core.TokenUse{}
-	}
-	for _, use := range uses {
-		if use.At >= u.last[use.ID].At {
-			u.last[use.ID] = use
-		}
-	}
-}
-
-func (u *tokenUses) take() []core.TokenUse {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	all := slices.SortedFunc(maps.Values(u.last), func(a, b core.TokenUse) int { return cmp.Compare(a.ID, b.ID) })
-	clear(u.last)
-	return all
-}
-
-// saveLoop saves the uses of tokens every minute until ctx ends, and then once more. The leader writes the uses
-// recorded by all schedulers in one entry, and nothing if there are none. saveLoop returns nil.
-func (s *tokenUses) saveLoop(ctx context.Context) error {
-	tick := time.NewTicker(usesSaveInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			s.save(ctx)
-		case <-ctx.Done():
-			s.save(context.WithoutCancel(ctx))
-			return nil
-		}
-	}
-}
-
-// save saves the uses of tokens, or reports them to the leader if this scheduler does not lead.
-// After a failure, they are saved the next time.
-func (s *tokenUses) save(ctx context.Context) {
-	v := s.Scheduler.View()
-	s.add(s.streams.uses(v)...)
-	now := time.Now().UnixMilli() // a use in the future was recorded while the clock was wrong
-	uses := slices.DeleteFunc(s.take(), func(u core.TokenUse) bool {
-		t := v.Token(u.ID)
-		return t == nil || u.At < t.LastUsedAt+core.TokenUseInterval && t.LastUsedAt <= now
-	})
-	if len(uses) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, usesTimeout)
-	defer cancel()
-	var err error
-	if v.Leads {
-		_, _, err = s.Scheduler.Do(ctx, core.Request{Op: core.UseTokens{Uses: uses}})
-	} else {
-		err = s.report(ctx, uses)
-	}
-	if err != nil {
-		s.add(uses...)
-		s.Log.Debug("cannot save token uses; retrying later", "tokens", len(uses), "error", err)
-	}
+func newTokenUses(p *peers) *tokenUses {
+	u := &tokenUses{peers: p}
+	u.saver = &tokenuse.Saver{Scheduler: p.Scheduler, InUse: p.streams.uses, Report: u.report, Log: p.Log}
+	return u
 }
 
 // report reports uses to the leader, which saves them with its own.
@@ -151,6 +84,6 @@ func (s *tokenUses) receive(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	v := s.Scheduler.View()
-	s.add(slices.DeleteFunc(uses, func(u core.TokenUse) bool { return v.Token(u.ID) == nil })...)
+	s.saver.Add(slices.DeleteFunc(uses, func(u core.TokenUse) bool { return v.Token(u.ID) == nil })...)
 	w.WriteHeader(http.StatusNoContent)
 }

@@ -50,7 +50,7 @@ func testTokenUses_AreSavedTogetherAndSeldom(t *testing.T) {
 	}
 	w.do("GET", "/v1/jobs/shop/prod/hello", "", headers[0]).problem(http.StatusForbidden)
 	index := w.engine.View().Index
-	w.server.SaveTokenUses(ctx)
+	w.server.TokenUses().Save(ctx)
 	require.Equal(t, index+1, w.engine.View().Index, "all in one entry")
 	for _, id := range ids {
 		at, from := w.lastUse(id, admin)
@@ -61,13 +61,13 @@ func testTokenUses_AreSavedTogetherAndSeldom(t *testing.T) {
 	at, _ := w.lastUse(unused, admin)
 	require.Nil(t, at)
 
-	w.server.SaveTokenUses(ctx) // saves the use of the admin's token
+	w.server.TokenUses().Save(ctx) // saves the use of the admin's token
 	index = w.engine.View().Index
 	for _, h := range headers {
 		require.Equal(t, http.StatusOK, w.do("GET", "/v1/jobs", "", h).status)
 	}
-	w.server.SaveTokenUses(ctx)
-	w.server.SaveTokenUses(ctx)
+	w.server.TokenUses().Save(ctx)
+	w.server.TokenUses().Save(ctx)
 	require.Equal(t, index, w.engine.View().Index, "nothing more within the minute")
 	for _, e := range w.engine.Recent(0) {
 		require.NotContains(t, []string{"audit.write", "token.used"}, e.Event.Type, "it is no event")
@@ -83,7 +83,7 @@ func testTokenUses_AreOfValidTokens(t *testing.T) {
 	expired, past := w.tokenOf(&record.Token{Role: "viewer", Team: "web", ExpiresAt: time.Now().UnixMilli() - 1})
 	w.do("GET", "/v1/jobs", "", header[:len(header)-1]+"x").problem(http.StatusUnauthorized)
 	w.do("GET", "/v1/jobs", "", past).problem(http.StatusUnauthorized)
-	w.server.SaveTokenUses(ctx)
+	w.server.TokenUses().Save(ctx)
 	for _, id := range []string{id, expired} {
 		at, _ := w.lastUse(id, admin)
 		require.Nil(t, at)
@@ -103,13 +103,13 @@ func testTokenUses_ReachTheLeader(t *testing.T) {
 
 	var heard http.Header
 	leader.onHeaders(func(h http.Header) { heard = h.Clone() })
-	standby.server.SaveTokenUses(ctx)
+	standby.server.TokenUses().Save(ctx)
 	leader.onHeaders(func(http.Header) {})
 	require.NotEmpty(t, heard.Get("X-Perigee-Peer"))
 	at, _ := leader.lastUse(read, admin)
 	require.Nil(t, at, "the leader saves it with what it knows itself")
 	index := leader.engine.View().Index
-	leader.server.SaveTokenUses(ctx)
+	leader.server.TokenUses().Save(ctx)
 	require.Equal(t, index+1, leader.engine.View().Index)
 	for _, id := range []string{read, wrote} {
 		at, from := leader.lastUse(id, admin)
@@ -126,7 +126,7 @@ func testTokenUses_ReachTheLeader(t *testing.T) {
 			require.Equal(t, a.status, w.do("POST", "/v1/scheduler/none", body, header).status)
 		}
 	}
-	leader.server.SaveTokenUses(ctx)
+	leader.server.TokenUses().Save(ctx)
 	at, _ = leader.lastUse(other, admin)
 	require.Nil(t, at)
 	require.NotContains(t, leader.do("GET", "/openapi.json", "").body, "token-uses")
@@ -142,7 +142,7 @@ func testTokenUses_CannotBeTamperedWith(t *testing.T) {
 	require.Equal(t, http.StatusOK, standby.do("GET", "/v1/jobs", "", reader).status)
 	var proof, uri string
 	leader.onRequest(func(r *http.Request) { proof, uri = r.Header.Get("X-Perigee-Peer"), r.URL.RequestURI() })
-	standby.server.SaveTokenUses(ctx)
+	standby.server.TokenUses().Save(ctx)
 	leader.onRequest(nil)
 	require.Contains(t, uri, "sha256=")
 	leader.do("POST", uri, `[]`, "X-Perigee-Peer: "+proof).problem(http.StatusBadRequest)
@@ -161,13 +161,13 @@ func testTokenUses_OutliveAHandOver(t *testing.T) {
 	require.Equal(t, http.StatusOK, standby.do("GET", "/v1/jobs", "", atStandby).status)
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
-	standby.server.SaveTokenUses(cancelled) // fails
+	standby.server.TokenUses().Save(cancelled) // fails
 
 	require.Equal(t, http.StatusOK, leader.do("POST", "/v1/scheduler/step-down", "", admin).status)
 	require.True(t, standby.engine.View().Leads, "the other leads")
 	at, _ := standby.lastUse(here, admin)
 	require.NotNil(t, at, "it was saved before the hand-over")
-	require.NoError(t, standby.server.RunTokenUseSaver(cancelled), "it ends, and saves once more")
+	require.NoError(t, standby.server.TokenUses().Run(cancelled), "it ends, and saves once more")
 	at, _ = standby.lastUse(there, admin)
 	require.NotNil(t, at)
 }

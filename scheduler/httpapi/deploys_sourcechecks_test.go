@@ -91,7 +91,7 @@ func (r *fakeRegistry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func (w *world) withSourceChecks() *world {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { _ = w.server.RunSourceChecks(ctx) }) // never fails
+	running.Go(func() { _ = w.server.Sources().Run(ctx) }) // never fails
 	stop := w.stop
 	w.stop = func() { cancel(); running.Wait(); stop() }
 	w.Cleanup(w.stop)

@@ -84,7 +84,7 @@ func (p *pair) start() *world {
 	w.mesos = newMesos(p.T)
 	w.engine = engine.New(engine.Options{
 		Journal: p.storage.Open(), Lease: p.election.Open(w.url), Caller: w.mesos, MaxEvents: 1000,
-		BeforeStepDown: func(ctx context.Context) { w.server.SaveTokenUses(ctx) },
+		BeforeStepDown: func(ctx context.Context) { w.server.TokenUses().Save(ctx) },
 		Elected: core.Elected{
 			Scheduler: w.url, Address: w.url, Incarnation: "i1", Secret: []byte("of " + w.url),
 		},

@@ -44,6 +44,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
+	"github.com/perigee-sched/perigee/scheduler/tokenuse"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/signature"
 	"github.com/perigee-sched/perigee/scheduler/verify/sources"
@@ -121,7 +122,7 @@ func New(o Options) (*Server, error) {
 	shared.monitor = others.newMonitor()
 	shared.browser = newBrowser(others)
 	s := &Server{cancel: cancel,
-		relay: &relay{&admission{authenticator: &authenticator{peers: others, uses: &tokenUses{peers: others}},
+		relay: &relay{&admission{authenticator: &authenticator{peers: others, uses: newTokenUses(others)},
 			operations: operations{}, limits: newLimits(o.Limits),
 			rejections: newRejections(), largeBodies: newConcurrencyLimiter(1)}}}
 	router := mux.NewRouter()
@@ -229,14 +230,11 @@ func (s *handlerDeps) warnIfExposed(address net.Addr) {
 // RoleOf returns the role that an operation requires.
 func (s *Server) RoleOf(operation string) access.Role { return s.operations.roleOf(operation) }
 
-// RunTokenUseSaver periodically saves when and from where tokens were last used, until ctx ends. It returns nil.
-func (s *Server) RunTokenUseSaver(ctx context.Context) error { return s.uses.saveLoop(ctx) }
+// TokenUses returns the saver that the API tells of each use of a token. The caller runs it.
+func (s *Server) TokenUses() *tokenuse.Saver { return s.uses.saver }
 
-// RunSourceChecks checks the images and artifacts of all jobs while this scheduler leads, until ctx ends.
-func (s *Server) RunSourceChecks(ctx context.Context) error { return s.sources.Run(ctx) }
-
-// SaveTokenUses saves the token uses that RunTokenUseSaver has not saved yet.
-func (s *Server) SaveTokenUses(ctx context.Context) { s.uses.save(ctx) }
+// Sources returns the checker of images and artifacts that the API asks. The caller runs it.
+func (s *Server) Sources() *sources.Checker { return s.sources }
 
 // ProbeImages returns why agents could not pull the images of a deploy now, as far as their registries tell.
 func (s *Server) ProbeImages(ctx context.Context, d core.DeployOf) error {
