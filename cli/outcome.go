@@ -85,7 +85,7 @@ func printDeployEnd(o *output, end *api.Deploy) {
 	}
 	// "was rolled back by ann", not "was rolled back; rolled back by ann".
 	reason := strings.TrimSuffix(end.Reason, ".")
-	if _, isRepeated := o.warned.Load(end.Reason); isRepeated {
+	if o.hasWarned(end.Reason) {
 		reason = ""
 	}
 	if state, _ := strings.CutPrefix(outcomePhrase(string(end.State)),

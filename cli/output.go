@@ -30,7 +30,7 @@ type output struct {
 	apiURL       func() string  // address of the scheduler in use, for links to its manual; may be nil
 	onDisconnect func(error)    // called when a stream is lost, before it reconnects; may be nil
 	onWarnings   func([]string) // gets the warnings too; may be nil
-	warned       sync.Map       // has each printed warning as a key
+	warned       *sync.Map      // has each printed warning as a key; may be nil
 }
 
 // outputFormats are the values of --output.
@@ -39,6 +39,7 @@ var outputFormats = []string{"table", "wide", "json", "yaml"}
 // newOutput returns the output for the given streams.
 func newOutput(s Streams) *output {
 	o := &output{Out: &errWriter{w: s.Out}, Err: s.Err, now: time.Now, terminal: isTerminal(s.Out)}
+	o.warned = new(sync.Map)
 	o.color = o.terminal && getenv(s.Environ, "NO_COLOR") == "" && getenv(s.Environ, "TERM") != "dumb"
 	return o
 }
@@ -166,9 +167,20 @@ func (o *output) warn(warnings ...string) {
 		o.onWarnings(warnings)
 	}
 	for _, warning := range warnings {
-		o.warned.Store(warning, true)
+		if o.warned != nil {
+			o.warned.Store(warning, true)
+		}
 		fmt.Fprintln(o.Err, o.paint(yellow, "warning:"), o.linkManual(plain.Line(warning)))
 	}
+}
+
+// hasWarned reports whether a text was printed as a warning.
+func (o *output) hasWarned(text string) bool {
+	if o.warned == nil {
+		return false
+	}
+	_, ok := o.warned.Load(text)
+	return ok
 }
 
 type textStyle string
