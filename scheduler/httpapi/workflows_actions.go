@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -156,6 +158,32 @@ func (s workflowHandlers) succeed(
 		}
 		tried, failure = w, err
 	}
+}
+
+// strandedTeardown returns the run in which the requested task failed as a teardown, if no rerun can record its mark;
+// see rerun.Workflow.CanMarkTeardown. The mark then only resolves the problem.
+func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput) (run string, err error) {
+	reader := s.newChainReader(s.Scheduler.View(), in.key())
+	job := reader.v.Job(in.key())
+	for _, t := range job.GetResults().GetFailedTeardowns() {
+		if t.Task == in.Task && (t.Run == in.Run || t.FirstRun == in.Run) {
+			run = t.Run
+		}
+	}
+	if run == "" || job.Removing {
+		return run, nil
+	}
+	var request rerun.Workflow
+	w, err := reader.latest(ctx, run)
+	if err == nil {
+		request, err = reader.loadRerun(ctx, w, 0)
+	}
+	var p *problem
+	isExpired := errors.As(err, &p) && p.Status == http.StatusNotFound
+	if isExpired || err == nil && !request.CanMarkTeardown(in.Task) {
+		return run, nil
+	}
+	return "", err
 }
 
 // mark makes one attempt to mark a task as succeeded: in place if w is still running, and otherwise by starting a

@@ -3,47 +3,18 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
-	"github.com/perigee-sched/perigee/scheduler/core/rerun"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// strandedTeardown returns the run in which the requested task failed as a teardown, if no rerun can record its mark;
-// see rerun.Workflow.CanMarkTeardown. The mark then only resolves the problem.
-func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput) (run string, err error) {
-	reader := s.newChainReader(s.Scheduler.View(), in.key())
-	job := reader.v.Job(in.key())
-	for _, t := range job.GetResults().GetFailedTeardowns() {
-		if t.Task == in.Task && (t.Run == in.Run || t.FirstRun == in.Run) {
-			run = t.Run
-		}
-	}
-	if run == "" || job.Removing {
-		return run, nil
-	}
-	var request rerun.Workflow
-	w, err := reader.latest(ctx, run)
-	if err == nil {
-		request, err = reader.loadRerun(ctx, w, 0)
-	}
-	var p *problem
-	isExpired := errors.As(err, &p) && p.Status == http.StatusNotFound
-	if isExpired || err == nil && !request.CanMarkTeardown(in.Task) {
-		return run, nil
-	}
-	return "", err
-}
-
 // addTeardownRepairs gives each teardown of a finished run that may have left resources the commands that resolve it.
 // shown is the response for w.
-func (s workflowHandlers) addTeardownRepairs(
+func (s *handlerDeps) addTeardownRepairs(
 	ctx context.Context, v *engine.View, w *record.Run, shown *api.WorkflowRun,
 ) {
 	isTeardown := func(t api.TaskProgress) bool { return len(t.Undoes) > 0 }
@@ -64,13 +35,24 @@ func (s workflowHandlers) addTeardownRepairs(
 			continue // that rerun has the teardown now
 		}
 		t.Repair = &api.TeardownRepair{}
-		if _, _, err := planRerun(ctx, reader, "", w.Id, []string{t.Name}); err == nil && !job.GetRemoving() {
+		if err == nil && !job.GetRemoving() && reader.canRetryTeardown(ctx, latest, t.Name) {
 			t.Repair.Retry = fmt.Sprintf("perigee workflow rerun %s/%s --task %s", w.Job, w.Id, t.Name)
 		}
 		if failedIn != "" || t.Repair.Retry != "" {
 			t.Repair.Mark = fmt.Sprintf("perigee workflow mark %s/%s %s", w.Job, cmp.Or(failedIn, w.Id), t.Name)
 		}
 	}
+}
+
+// canRetryTeardown reports whether a rerun of only this teardown can continue the last run of a chain.
+func (c *chainReader) canRetryTeardown(ctx context.Context, latest *record.Run, teardown string) bool {
+	request, err := c.loadRerun(ctx, latest, 0)
+	if err != nil || !request.Graph.Node(teardown).IsTeardown() {
+		return false
+	}
+	request.From = []string{teardown}
+	_, _, err = request.Plan()
+	return err == nil
 }
 
 // failedTeardownRun returns the run of w's chain in which a teardown has failed, or "" if it needs no attention.
