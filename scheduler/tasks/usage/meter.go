@@ -268,6 +268,7 @@ func (m *Meter) addReportedPeak(t *record.Task, now time.Time) {
 	s := m.tasks[t.Id]
 	isOld := now.Sub(time.UnixMilli(t.LaunchedAt)) > Points*Width
 	switch {
+	case s == nil: // it was forgotten since its measurement
 	case s.at == 0 && isOld:
 		s.reportedPeak = t.PeakMemory
 	case s.at != 0 && t.PeakMemory > s.reportedPeak:
