@@ -15,16 +15,16 @@ func testDeploy_NeverFits(t *testing.T) {
 	job := "shop/test/big"
 	r := w.run("deploy", "--detach", w.jobFile("big", oversized(service)))
 	require.Zero(t, r.code, r.stderr)
-	require.Contains(t, r.stderr, "known agents can run this")
+	require.Contains(t, r.stderr, "the only known agent cannot run this")
 	bubble.Eventually(t, "the reason is reported", func() bool {
 		return strings.Contains(w.must("explain", job), "cpus")
 	})
 	require.Contains(t, w.must("status", job), "needs 1000.01 with its executor")
-	require.Contains(t, w.must("jobs", "--team", "shop"), "fits on none of")
+	require.Contains(t, w.must("jobs", "--team", "shop"), "does not fit on the only agent")
 
 	job = "shop/test/elsewhere"
 	r = w.run("deploy", "--detach", w.jobFile("elsewhere", service+`constraints: ["rack in (nowhere)"]`))
-	require.Contains(t, r.stderr, "known agents can run this")
+	require.Contains(t, r.stderr, "the only known agent cannot run this")
 	bubble.Eventually(t, "the reason is reported", func() bool {
 		return strings.Contains(w.must("explain", job), "constraint")
 	})
