@@ -235,6 +235,8 @@ type Task struct {
 	Artifacts *ArtifactReport `json:"artifacts,omitempty"`
 	// How long each part of the task's startup took, in order; only in responses about a single task.
 	Startup []StartupPart `json:"startup,omitempty"`
+	// Why the task has failed, and what to do; only in responses about a single task that has failed.
+	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
 	// Every change of state, oldest first; only in responses about a single task.
 	Timeline []Moment       `json:"timeline,omitempty"`
 	Pending  *PendingReason `json:"pending,omitempty"` // why the task is pending

@@ -16,6 +16,27 @@ type deployGroupPage struct {
 	*api.DeployGroup
 	Path      string
 	MayCancel bool
+	Problem   *problem // of the first member whose deploy has failed, or nil
+	*causes
+}
+
+// explainFailure puts the diagnosis of the deploy that has failed the group at the top of the page.
+func (p *deployGroupPage) explainFailure(v *visit) {
+	p.causes = &causes{}
+	p.add(p.Reason)
+	i := slices.IndexFunc(p.Members, func(m api.DeployGroupEntry) bool {
+		return m.State == api.DeployFailed || m.State == api.DeployRolledBack
+	})
+	if i < 0 {
+		return
+	}
+	d, err := v.Deploy(v.ctx(), p.Members[i].Job, p.Members[i].Deploy)
+	if err != nil || d.Diagnosis.Cause == "" { // the group's reason remains
+		return
+	}
+	p.add(d.Reason)
+	p.Problem = &problem{Diagnosis: d.Diagnosis, Messages: []string{p.Reason},
+		Link: nextStep{d.Job, pathOf("ui/jobs", d.Job, "deploys", d.Number)}}
 }
 
 // MemberState returns the state of a member in a word or two.
@@ -59,6 +80,7 @@ func (s *Server) addDeployGroupPages() {
 		for _, m := range g.Members {
 			p.MayCancel = p.MayCancel && v.May("cancel-deploy-group", m.Job)
 		}
+		p.explainFailure(v)
 		return "Deploy group " + g.ID, p, nil
 	})
 	s.addActions(deployGroupRoute, &action{name: "cancel", operation: "cancel-deploy-group", danger: true,

@@ -89,7 +89,8 @@ func pauseJobAction() *action {
 }
 
 func resumeJobAction() *action {
-	return &action{name: "resume", operation: "resume-job", label: "Resume", basis: jobBasis, explain: "Starts the job again.",
+	return &action{name: "resume", operation: "resume-job", label: "Resume", basis: jobBasis,
+		explain: "Starts the job again.",
 		do: func(v *visit, _ url.Values) (string, string, error) {
 			_, err := v.ResumeJob(v.ctx(), v.job(), writeOptions())
 			return v.job() + " is resumed.", "", err
@@ -114,7 +115,8 @@ func bounceAction() *action {
 }
 
 func skipHealthAction() *action {
-	return &action{name: "skip-health", operation: "skip-health", label: "Ignore health checks", danger: true, basis: jobBasis,
+	return &action{name: "skip-health", operation: "skip-health", label: "Ignore health checks", danger: true,
+		basis: jobBasis,
 		explain: "Instances count as ready as soon as they run, for a while. Use it when the checks are wrong, " +
 			"not the service.",
 		fields: func(*visit) ([]field, error) {

@@ -122,6 +122,16 @@ func (j *jobPage) explainProblems() {
 			j.add(j.Runs[i].Reason)
 		}
 	}
+	for i := range j.Pending {
+		p, ok := pendingProblem(&j.Pending[i])
+		if !ok {
+			continue
+		}
+		if !j.IsShown(p.Cause) {
+			j.Problems = append(j.Problems, p)
+		}
+		j.add(p.Cause, j.Pending[i].Summary)
+	}
 }
 
 // InstanceCount returns how many instances have tasks. During a deploy, an instance may have two.

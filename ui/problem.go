@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"html/template"
 	"slices"
 	"strings"
@@ -44,55 +45,53 @@ func problemsOf(attention []api.Attention) (all []problem) {
 	return all
 }
 
-// jobProblemsWhere returns some problems of a job, for the page of one of its tasks or runs. message is that object's
-// own, and joins the details.
-func (v *visit) jobProblemsWhere(job, message string, matches func(api.Attention) bool) []problem {
-	j, err := optional(v, v.Job, job)
-	if err != nil { // it may have been removed
+// pendingProblem returns why tasks are pending, or false if they only wait for their turn.
+func pendingProblem(r *api.PendingReason) (problem, bool) {
+	if r == nil || r.Diagnosis.Cause == "" {
+		return problem{}, false
+	}
+	return problem{Diagnosis: r.Diagnosis, Messages: []string{r.Summary}}, true
+}
+
+// taskProblems returns why a task has failed or is pending, or else the problems of its job that it is part of.
+func (v *visit) taskProblems(t *api.Task) []problem {
+	if t.Diagnosis.Cause != "" {
+		return []problem{{Diagnosis: t.Diagnosis, Messages: []string{t.Message}}}
+	}
+	if p, ok := pendingProblem(t.Pending); ok {
+		return []problem{p}
+	}
+	if t.EndedAt != nil {
 		return nil
 	}
-	all := problemsOf(slices.DeleteFunc(j.Attention, func(a api.Attention) bool { return !matches(a) }))
+	j, err := optional(v, v.Job, t.Job)
+	if err != nil { // the page still has the task's own messages
+		return nil
+	}
+	check := cmp.Or(t.Check, t.ReadyCheck)
+	all := problemsOf(slices.DeleteFunc(j.Attention, func(a api.Attention) bool {
+		failsSameCheck := check != "" && quotes(a.Message, check)
+		return a.Task != t.ID && !failsSameCheck
+	}))
 	for i := range all {
 		all[i].Link = nextStep{}
-		all[i].Messages = append(all[i].Messages, message)
+		all[i].Messages = append(all[i].Messages, t.CheckFailure())
 	}
 	return all
 }
 
-// taskProblems returns the problems of a task's job that the task is part of, or else the task's own failure.
-func (v *visit) taskProblems(t *api.Task) []problem {
-	reason := notServingReason(*t)
-	if t.Pending != nil {
-		reason = t.Pending.Summary
+// runProblems returns why a run has failed. tasks are its attempts, the last one first.
+func runProblems(r *api.Run, tasks []api.Task) []problem {
+	if r.State != "failed" || r.Reason == "" {
+		return nil
 	}
-	hasTrouble := reason != "" && (t.Failed() || t.EndedAt == nil && !t.Ready)
-	all := v.jobProblemsWhere(t.Job, reason, func(a api.Attention) bool {
-		return a.Task == t.ID || hasTrouble && quotes(causeIn(a.Message), causeIn(reason))
-	})
-	if len(all) > 0 || !t.Failed() || t.Message == "" {
-		return all
+	p := problem{Diagnosis: api.Diagnosis{Cause: sentence(firstLine(r.Reason))}, Messages: []string{r.Reason}}
+	if len(tasks) > 0 {
+		p.Diagnosis = cmp.Or(tasks[0].Diagnosis, p.Diagnosis)
+		p.Link = nextStep{"Task and logs", pathOf("ui/tasks", tasks[0].ID)}
 	}
-	return []problem{failureProblem(t.Message, "This task has failed.",
-		nextStep{"Logs", (&taskPage{Task: t}).LogsPath()})}
-}
-
-// runProblems returns the problems of a run's job that name the run, or else the run's own failure.
-func (v *visit) runProblems(r *api.Run) []problem {
-	all := v.jobProblemsWhere(r.Job, r.Reason, func(a api.Attention) bool { return a.Run == r.ID })
-	if len(all) > 0 || r.State != "failed" || r.Reason == "" {
-		return all
-	}
-	var logs nextStep
-	if r.Task != "" {
-		logs = nextStep{"Task and logs", pathOf("ui/tasks", r.Task)}
-	}
-	return []problem{failureProblem(r.Reason, "This run has failed.", logs)}
-}
-
-// failureProblem presents a failure that the job no longer reports, so that the API has no diagnosis for it.
-func failureProblem(message, consequence string, link nextStep) problem {
-	return problem{Link: link, Messages: []string{message},
-		Diagnosis: api.Diagnosis{Cause: sentence(firstLine(message)), Consequence: consequence}}
+	p.Consequence = "This run failed."
+	return []problem{p}
 }
 
 // prose escapes a sentence of a diagnosis, shows names in backticks as code, and links the manual.

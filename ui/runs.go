@@ -21,6 +21,7 @@ type runList struct {
 	State     string
 	Group     *api.RunGroup  // the selected group, or nil
 	Groups    []api.RunGroup // newest first; set if no group is selected
+	causes
 }
 
 // putFailuresFirst moves the failures of the group from all pages to the top of the first one.
@@ -96,7 +97,7 @@ func (s *Server) addRunPages() {
 			}
 		}
 		slices.SortFunc(p.Tasks, func(a, b api.Task) int { return b.Attempt - a.Attempt })
-		p.Problems = v.runProblems(r)
+		p.Problems = runProblems(r, p.Tasks)
 		p.causes = causesOf(p.Problems)
 		return r.ID, p, nil
 	})

@@ -34,11 +34,32 @@ func (p *workflowRunPage) Template() string { return "workflowrun" }
 // failure is a task that has failed.
 type failure struct {
 	*api.TaskProgress
-	Line string // last line of its output, unless the reason includes it
+	Problem problem
+	Line    string // last line of its output, unless the cause includes it
 }
 
-// Cause returns why the task has failed, or "" if that is not known.
-func (f failure) Cause() string { return f.Reason }
+// failureProblem returns why a task of a workflow has failed. last is its last attempt, or nil.
+func failureProblem(t *api.TaskProgress, last *api.Task) problem {
+	p := problem{Diagnosis: api.Diagnosis{Cause: t.Reason}, Messages: []string{t.Reason}}
+	hasSeveralCauses := t.Items != nil && t.Items.Failed > 1
+	if last != nil && last.Diagnosis.Cause != "" && !hasSeveralCauses {
+		p.Cause, p.NextStep = last.Diagnosis.Cause, last.Diagnosis.NextStep
+	}
+	return p
+}
+
+// lastAttempt returns the last task of a run, or nil if that is not known.
+func (v *visit) lastAttempt(job, run string) *api.Task {
+	r := v.findRun(job, run)
+	if r == nil || r.Task == "" {
+		return nil
+	}
+	t, err := v.taskOrPast(r.Task)
+	if err != nil {
+		return nil
+	}
+	return t
+}
 
 // maxFailures is how many failed tasks the page explains. It reads the end of their logs.
 const maxFailures = 3
@@ -148,25 +169,23 @@ func (v *visit) loadFailures(tasks []api.TaskProgress) (all []failure, total int
 	all = all[:min(total, maxFailures)]
 	var wg sync.WaitGroup
 	for i := range all {
-		// The executor appends the last line of stderr, but some tasks write only to stdout.
-		wg.Go(func() {
-			if line := v.lastLineOf(all[i].Job, all[i].Run); !strings.Contains(all[i].Reason, strings.TrimSpace(line)) {
-				all[i].Line = line
-			}
-		})
+		wg.Go(func() { v.explainFailure(&all[i]) })
 	}
 	wg.Wait()
 	return all, total
 }
 
-// lastLineOf returns the last line that a run wrote, "" if that is not known.
-func (v *visit) lastLineOf(job, run string) string {
-	r := v.findRun(job, run)
-	if r == nil || r.Task == "" {
-		return ""
+func (v *visit) explainFailure(f *failure) {
+	last := v.lastAttempt(f.Job, f.Run)
+	f.Problem = failureProblem(f.TaskProgress, last)
+	if last == nil {
+		return
 	}
-	output, _ := v.lastLines(r.Task)
-	return lastLine(output)
+	// The executor appends the last line of stderr, but some tasks write only to stdout.
+	output, _ := v.lastLines(last.ID)
+	if line := lastLine(output); !strings.Contains(f.Problem.Cause, strings.TrimSpace(line)) {
+		f.Line = line
+	}
 }
 
 // lastLine returns the last line of stderr, or else of stdout.

@@ -27,6 +27,8 @@ type workflowTaskPage struct {
 	ItemPage   *api.Page[api.ItemProgress] // nil unless it is mapped
 	ItemsError string                      // why its items cannot be listed
 	Output     []streamTail
+	Problem    *problem // nil unless it has failed
+	*causes
 }
 
 // phaseSpan is a phase of a task in words.
@@ -57,7 +59,11 @@ func (v *visit) loadWorkflowTask(r *api.Run) (*workflowTaskPage, error) {
 		}
 	}
 	t := &runView.Tasks[i]
-	p := &workflowTaskPage{TaskProgress: t, Flow: runView}
+	p := &workflowTaskPage{TaskProgress: t, Flow: runView, causes: &causes{}}
+	if t.State == "failed" && t.Reason != "" {
+		p.Problem = new(failureProblem(t, v.lastAttempt(t.Job, t.Run)))
+		p.add(t.Reason)
+	}
 	if len(runView.Time.Rows) > 0 { // the run has started
 		for _, s := range runView.Time.Rows[i].Spans {
 			p.Spans = append(p.Spans, phaseSpan{

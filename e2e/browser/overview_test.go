@@ -62,16 +62,22 @@ resources: {cpus: 0.05, memory: 16MiB}
 restart: {min: 200ms, max: 1m}
 update: {retries: 2}
 `))
-	w.Await(job, "it is down", func() bool { return w.GetJob(job).Health == api.HealthDown })
+	w.Await(job, "it is down", func() bool {
+		j := w.GetJob(job)
+		return j.Health == api.HealthDown && j.Attention[0].Reason == api.AttentionTasksFailing
+	})
 	b := chromium.NewTab(t, w.URL)
 	page, start, list := "/ui/jobs/"+job, "/ui?team="+w.Team, "/ui/jobs?team="+w.Team
-	for _, path := range []string{start, list, page, page + "/deploys/1"} {
+	task := "/ui/tasks/" + w.GetJob(job).Attention[0].Task
+	for _, path := range []string{start, list, page, page + "/deploys/1", task} {
 		b.Open(path)
 		require.Contains(t, chromium.Value[string](b, `document.querySelector('main strong').innerText`), cause, path)
 		text, _, _ := strings.Cut(b.Text(), "Last lines of") // the task's own output
 		require.Equal(t, 1, strings.Count(text, cause), "%s:\n%s", path, text)
 	}
-	w.Must("deploy", w.JobFile("idle", "job: JOB\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.05, memory: 16MiB}\n"))
+	// A search with a single match would open that job's page.
+	w.Must("deploy",
+		w.JobFile("idle", "job: JOB\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.05, memory: 16MiB}\n"))
 	for _, path := range []string{start, list, page, "/ui/teams/" + w.Team, "/ui/search?q=" + w.Team + "/"} {
 		b.Open(path)
 		b.AwaitTrue(`[...document.querySelectorAll('main .state.bad')].some((e) => e.innerText === 'down')`)

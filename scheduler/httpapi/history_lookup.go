@@ -40,6 +40,7 @@ func (s *handlerDeps) pastTask(ctx context.Context, p TaskPath) (*opResponse[api
 	}
 	t.Timeline, t.Archived = timeline(callerOf(ctx), r), v.Task(r.Id) == nil
 	t.Startup = startupOf(r, time.Now())
+	t.Diagnosis = taskDiagnosis(callerOf(ctx), r)
 	return reply(t), nil
 }
 
