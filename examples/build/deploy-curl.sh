@@ -1,7 +1,7 @@
 #!/bin/bash
 # A deploy step for build machines without the perigee program, using curl:
 #
-#   PERIGEE_API=https://perigee:7300 ./deploy-curl.sh web/prod/checkout spec.json
+#   BUILD_TAG=checkout-7 PERIGEE_API=https://perigee:7300 ./deploy-curl.sh web/prod/checkout spec.json
 #
 # PERIGEE_TOKEN is the access token, if the scheduler requires one, and PERIGEE_CA a file with
 # the CA of its certificate, if the system does not trust that. spec.json is the output of
