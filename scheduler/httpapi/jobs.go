@@ -97,13 +97,15 @@ func (s jobHandlers) listJobs(
 
 // matchesFilter reports whether a job has the requested workflow, kind, state, upstream job and labels.
 func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsInput) bool {
-	if r.OneOff != "" || in.Workflow != "" && in.Workflow != cmp.Or(r.Workflow, "none") {
+	if r.OneOff != "" || !isUnsetOr(in.Workflow, cmp.Or(r.Workflow, "none")) {
 		return false
 	}
 	if in.Kind != "" || in.State != "" || in.Failing {
 		f := s.finder.FactsOf(v, r)
-		if in.Kind != "" && in.Kind != string(f.Kind) || in.State != "" && in.State != f.State ||
-			in.Failing && f.Tasks.Failing+f.Tasks.Unreachable == 0 {
+		if !isUnsetOr(in.Kind, string(f.Kind)) || !isUnsetOr(in.State, f.State) {
+			return false
+		}
+		if isFailing := f.Tasks.Failing+f.Tasks.Unreachable > 0; in.Failing && !isFailing {
 			return false
 		}
 	}
@@ -134,6 +136,9 @@ func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsIn
 	}
 	return true
 }
+
+// isUnsetOr reports whether a filter lets a value through.
+func isUnsetOr(filter, value string) bool { return filter == "" || filter == value }
 
 func (s jobHandlers) getJob(ctx context.Context, v *engine.View, in *jobInput) (*opResponse[api.Job], error) {
 	r, err := in.lookup(v)
