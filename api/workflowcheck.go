@@ -38,7 +38,7 @@ func (p *problems) checkWorkflow(parser *constraint.Parser, s Spec) {
 	for i := range v.NumField() {
 		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
 		p.forbid(!v.Field(i).IsZero() && !slices.Contains(workflowFields, name), name,
-			"a workflow runs its tasks: write it there, or in defaults for all of them")
+			"only the tasks of a workflow run: write this field in a task, or in defaults for all tasks")
 	}
 	for i, a := range s.After[:p.checkCount("after", len(s.After), maxAfter)] {
 		p.checkUpstreamJob(s, strict.Index("after", i), a)
@@ -134,7 +134,7 @@ func (p *problems) checkTask(parser *constraint.Parser, s *Spec, name string) {
 	p.checkEnum(at+".when", string(t.When), string(WhenSucceeded), string(WhenEnded), string(WhenFailed))
 	if t.When != "" && len(t.AllNeeds()) == 0 {
 		p.add(at+".when", string(t.When),
-			"depends on the tasks before this one, and it has none: it could never start, or would always")
+			"is a condition on the tasks in needs, but this task needs none: add needs, or remove when")
 	}
 	p.checkInputs(s, at, t)
 	p.checkTeardown(s, at, t)
@@ -147,7 +147,7 @@ func (p *problems) checkTask(parser *constraint.Parser, s *Spec, name string) {
 		p.checkRunTask(s, at, t)
 		return
 	case t.Command == "" && t.Entrypoint == nil && t.Image == "":
-		p.add(at, nil, "does nothing: it needs a command, an image, or with run a batch job")
+		p.add(at, nil, "does nothing: give it a command, an image, or the field run with the name of a batch job")
 		return
 	}
 	_, _, jobName, err := ParseJobKey(s.Job)
@@ -180,10 +180,12 @@ func (p *problems) checkRunTask(s *Spec, at string, t *WorkflowTask) {
 		p.add(at+".run", t.Run, "%v", err)
 	case team != workflowTeam.Team():
 		p.add(at+".run", t.Run,
-			"%s belongs to another team: a workflow runs only jobs of its own, and waits for others with after", t.Run)
+			"%s belongs to another team: a workflow runs only jobs of its own team; "+
+				"to wait for this job instead, list it in after", t.Run)
 	case stage != workflowTeam.Stage(): // whoever may deploy the workflow must be allowed to run the job
 		p.add(at+".run", t.Run,
-			"%s is in another stage: a workflow runs only jobs of its own, and waits for others with after", t.Run)
+			"%s is in another stage: a workflow runs only jobs of its own stage; "+
+				"to wait for this job instead, list it in after", t.Run)
 	}
 	other := t.Spec
 	other.Retries, other.Priority = 0, 0
@@ -252,7 +254,8 @@ func (p *problems) checkSource(s *Spec, at string, t *WorkflowTask, from string)
 	default:
 		p.checkTaskRef(s, at, scope)
 		if !valueName().MatchString(name) {
-			p.add(at, from, "%q is not a value of a task: write it as extract.files", strict.Shorten(from))
+			p.add(at, from, "%q is not a value of a task: write it as TASK.VALUE, such as extract.files",
+				strict.Shorten(from))
 		}
 	}
 }

@@ -199,7 +199,7 @@ func (b *builder) resolveKey(job, name *strict.Node) {
 	case b.stage != "" && len(parts) == 2:
 		parts = []string{parts[0], b.stage, parts[1]}
 	case b.stage != "" && len(parts) == 3 && parts[1] != b.stage:
-		b.fail(job.At, "job", "%q names a stage, but --stage chooses it: write %s/%s",
+		b.fail(job.At, "job", "%q includes a stage, but the file has stages, of which --stage chooses one: write %s/%s",
 			strict.Shorten(key.Text), parts[0], parts[2])
 		return
 	case b.stage == "" && len(parts) == 2:
@@ -207,7 +207,7 @@ func (b *builder) resolveKey(job, name *strict.Node) {
 			strict.Shorten(key.Text))
 		return
 	case b.stage == "" && len(parts) == 3 && b.opts.Stage != "" && b.opts.Stage != parts[1]:
-		b.fail(job.At, "job", "there is no stage %q: this is %s, without stages",
+		b.fail(job.At, "job", "there is no stage %q: the file has no field stages, and describes only %s",
 			strict.Shorten(b.opts.Stage), strict.Shorten(key.Text))
 	}
 	b.key = strings.Join(parts, "/")
@@ -215,7 +215,7 @@ func (b *builder) resolveKey(job, name *strict.Node) {
 		return // reported when the spec is read
 	}
 	if given := b.vars["name"]; given != nil && given.result.Text != parts[2] {
-		b.fail(name.At, "name", "has no effect: job must contain it, as in job: %s/${name}", parts[0])
+		b.fail(name.At, "name", "has no effect unless the field job uses it, as in job: %s/${name}", parts[0])
 	}
 	for i, name := range []string{"team", "stage", "name"} {
 		b.vars[name] = builtIn(name, parts[i])

@@ -153,7 +153,8 @@ func (b *builder) interpolate(n *strict.Node, p *fieldPath) (*strict.Node, strin
 				return copyAt(v.result, n.At), v.dir
 			}
 			if v.result.Kind == strict.List {
-				b.failReference(n, p, r, "%s is a list: it has to be the whole value", r.raw)
+				b.failReference(n, p, r,
+					"%s is a list, so it cannot be a part of a text: use it as the whole value", r.raw)
 				continue
 			}
 			b.warnOfShellSyntax(n.At, p, v, quote)
@@ -286,9 +287,9 @@ func missingBuiltIn(name string) string {
 	case "stage":
 		return "${stage} has no value, because there are no stages: add stages, or write the stage itself"
 	case "name":
-		return "${name} has no value: add name: next to job"
+		return "${name} has no value: add the field name next to the field job"
 	}
-	return "${" + name + "} is derived from job, and cannot be used in it"
+	return "${" + name + "} takes its value from the field job, so that field cannot use it"
 }
 
 // failReference reports a problem at a reference and suppresses other problems with the same value.

@@ -242,7 +242,7 @@ func (h *holds) handleTimer() {
 	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
 		m := h.byHost[host]
 		if end := h.expiryOf(m.rec); end != 0 && end <= h.now {
-			h.end(m, "its time out of service is over")
+			h.end(m, "the time limit of its freeze or drain has passed")
 			continue
 		}
 		h.apply(m)

@@ -132,7 +132,7 @@ func (h *holds) pruneGoneHosts() {
 		case gone && m.rec.GoneAt == 0:
 			h.edit(m).GoneAt = h.now
 		case gone && m.rec.GoneAt+decommissionedTTL <= h.now && h.noExpiryUntil <= h.now:
-			h.end(m, "it has been gone for a week")
+			h.end(m, "its hold has expired, since the machine has had no agent for a week")
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (m *master) handleConnecting() {
 	leader := proto.CloneOf(m.leader)
 	leader.Subscriptions++
 	m.writeLeader(leader)
-	m.handleDisconnected("a new subscription starts")
+	m.handleDisconnected("the scheduler subscribes to Mesos again")
 	m.offers.suppressed = !m.offers.hasDemand()
 	listAfter := m.firstListDelay()
 	m.mesos.listDeferred = listAfter > 0

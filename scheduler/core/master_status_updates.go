@@ -292,7 +292,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 			"; the agent downloads the executor again, in case its copy is gone"
 	case reused && (exited || destroyed),
 		reused && u.State == MesosError && u.Source == SourceMaster: // for Mesos, a new executor needs resources
-		to, message = taskLost, "the executor of an earlier run had ended"
+		to, message = taskLost, "it was to reuse the executor of an earlier run, but that executor had ended"
 	case u.Reason == reasonResize && u.Source == SourceExecutor && !t.stopping():
 		to, message = taskLost, "could not reuse the container of an earlier run: "+firstLine
 		m.editTask(t).Started = false // the executor checks that first, so the next task continues the attempt

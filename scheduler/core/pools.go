@@ -79,7 +79,8 @@ func (ps *pools) remove(op RemovePool) (Result, *Error) {
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no pool %s", op.Name)}
 	}
 	if j, task, _ := ps.userOf(map[string][]string{op.Name: nil}); j != nil {
-		return Result{}, conflict("pool %s is in use: deploy %s without it in its task %s", op.Name, j.rec.Key, task)
+		return Result{}, conflict("pool %s is in use: first remove it from the task %s of %s, and deploy that workflow",
+			op.Name, task, j.rec.Key)
 	}
 	p.rec = nil
 	ps.delete(record.PoolKey(op.Name))

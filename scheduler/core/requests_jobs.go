@@ -144,7 +144,8 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 		return Result{}, err
 	}
 	if w := rq.dependentRun(j); w != nil {
-		return Result{}, conflict("run %s of %s needs %s: wait for it, or cancel it", w.rec.Id, w.rec.Job, j.rec.Key)
+		return Result{}, conflict("run %s of %s has a task that runs %s: wait for that run, or cancel it",
+			w.rec.Id, w.rec.Job, j.rec.Key)
 	}
 	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)
 	warnings = append(warnings, j.failedTeardownWarnings()...)

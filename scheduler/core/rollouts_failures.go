@@ -81,7 +81,7 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 	if checks != nil && checks.Healthy && len(r.rec.SidecarFailures) > 0 {
 		for instance := range r.instancesOf(step) {
 			if r.rec.SidecarFailures[instance] != "" && r.isOutOfRetries(instance) {
-				ro.failDeploy(r, step.Label()+": "+r.describeFailed(instance), ro.diagnoseFailures(r))
+				ro.failDeploy(r, step.Title()+": "+r.describeFailed(instance), ro.diagnoseFailures(r))
 				return true
 			}
 		}
@@ -90,8 +90,8 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 		return false
 	}
 	if allowed := checks.Failures.AtMost(step.Target()); int(r.rec.StepFailures) > allowed {
-		ro.failDeploy(r, fmt.Sprintf("%s: tasks failed %s in this step (%s)",
-			step.Label(), times(int(r.rec.StepFailures)), formatTolerated(allowed)), ro.diagnoseFailures(r))
+		ro.failDeploy(r, fmt.Sprintf("%s: new tasks failed %s during this step (%s)",
+			step.Title(), times(int(r.rec.StepFailures)), formatTolerated(allowed)), ro.diagnoseFailures(r))
 		return true
 	}
 	return false

@@ -51,7 +51,7 @@ func (ro *rollouts) endPausedRollback(r *rollout) {
 }
 
 func resumeHint(deploy uint32) string {
-	return fmt.Sprintf("; the job is paused, and starts on deploy %d when it is resumed", deploy)
+	return fmt.Sprintf("; this job is paused, and starts on its deploy %d when it is resumed", deploy)
 }
 
 // resumeRollout continues the deploy of a resumed job. All instances restart, so the current deploy step starts over.

@@ -121,7 +121,7 @@ func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
 	failed, _ := r.countFailed(n)
 	if failed+len(blocked) > r.policy.Failures.AtMost(n) || len(r.rec.Skipped)+len(blocked) > maxSkipped {
 		ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s; "+
-			"repair or drain such agents, or tolerate them with update.failures",
+			"repair or drain such agents, or raise update.failures to skip them",
 			r.policy.Deadline, ro.describeBlocked(j, blocked)), ro.diagnoseStep(r, r.step(n)))
 		return
 	}
@@ -133,7 +133,8 @@ func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
 		rec.Skipped[instance] = true
 	}
 	rec.ProgressAt, rec.FirstStableAt = ro.now, 0
-	ro.emitDeploy(j, r.deploy, "deploy.progressed", "no longer waits for: "+ro.describeBlocked(j, blocked))
+	ro.emitDeploy(j, r.deploy, "deploy.progressed",
+		"the deploy goes on without some agents: "+ro.describeBlocked(j, blocked))
 	ro.touch(j)
 }
 
@@ -172,7 +173,7 @@ func (ro *rollouts) coverageNote(r *rollout) string {
 		return ""
 	}
 	slices.Sort(missing)
-	return "skipped, which is tolerated: " + ro.describeBlocked(j, missing)
+	return "some agents were skipped, as update.failures allows: " + ro.describeBlocked(j, missing)
 }
 
 // isLeftBehind reports whether a rollback no longer waits for an instance without capacity or a reachable agent. It

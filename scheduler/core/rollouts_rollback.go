@@ -160,7 +160,7 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 	if stable == n {
 		reason := r.rec.Cause + fmt.Sprintf("; the instances are back on deploy %d", r.rec.Back)
 		if len(behind) > 0 {
-			reason += ", except: " + ro.describeBlocked(r.job, behind)
+			reason += ", except where an agent prevents that: " + ro.describeBlocked(r.job, behind)
 		}
 		reason = strings.Join(append([]string{reason}, ro.dataWarnings(r.deploy, prev)...), "; ")
 		ro.settleThrough(r.job, r.deploy.class.version())

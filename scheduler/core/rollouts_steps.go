@@ -48,7 +48,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.setPhase(r, phaseMoving)
 		if interrupted && step.Checks != nil && step.Checks.Healthy {
 			ro.failDeploy(r, fmt.Sprintf("%s: an instance stopped being ready during the bake: %s",
-				step.Label(), ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
+				step.Title(), ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
 			return
 		}
 		ro.checkProgressDeadline(r, step)
@@ -86,7 +86,7 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	}
 	if r.rec.FirstStableAt != 0 {
 		ro.failDeploy(r, fmt.Sprintf("%s: its instances did not stay ready for %s, even after another %s: %s",
-			step.Label(), step.Bake, r.policy.Deadline, ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
+			step.Title(), step.Bake, r.policy.Deadline, ro.notReadyReason(r, step)), ro.diagnoseStep(r, step))
 		return
 	}
 	ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s",
@@ -132,7 +132,7 @@ func (ro *rollouts) checkGate(r *rollout, step steps.Step) bool {
 			msg = "it did not respond"
 		}
 		ro.failDeploy(r, fmt.Sprintf("%s: the gate %s did not pass within %s: %s",
-			step.Label(), gate.URL, gate.Deadline, msg),
+			step.Title(), gate.URL, gate.Deadline, msg),
 			r.diagnoseGate(fmt.Sprintf("The gate did not pass within %s", gate.Deadline), msg))
 		return false
 	}
@@ -175,7 +175,7 @@ func (ro *rollouts) handleGateResponse(e GateResponse) {
 		if msg == "" {
 			msg = "it gave no reason"
 		}
-		ro.failDeploy(r, fmt.Sprintf("%s: the gate responded with stop: %s", r.step(int(j.rec.Instances)).Label(), msg),
+		ro.failDeploy(r, fmt.Sprintf("%s: the gate responded with stop: %s", r.step(int(j.rec.Instances)).Title(), msg),
 			r.diagnoseGate("The gate stopped the deploy", msg))
 	default:
 		if r.rec.GateResponse != msg {
@@ -262,7 +262,7 @@ func (ro *rollouts) checkKeep(r *rollout) {
 }
 
 func (r *rollout) takeoverReason() string {
-	return fmt.Sprintf("deploy %d has taken over", r.deploy.rec.Number)
+	return fmt.Sprintf("the tasks of deploy %d have replaced it", r.deploy.rec.Number)
 }
 
 // notReadyReason describes what the first instance that does not serve is waiting for.

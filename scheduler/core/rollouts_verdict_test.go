@@ -145,7 +145,8 @@ func TestDeploy_ALostAgentHoldsUpOnlyWhatNeedsIt(t *testing.T) {
 	c.must(c.service(frontend, 2, manualCanary, never))
 	c.must(RollBack{Job: frontend})
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
-	require.Contains(t, c.latestOf(frontend).Reason, "are back on deploy 1, except: instance 2 is away")
+	require.Contains(t, c.latestOf(frontend).Reason,
+		"are back on deploy 1, except where an agent prevents that: instance 2 is away")
 
 	c.must(c.service(frontend, 17, manualCanary, never)) // it fits on no agent
 	c.run(20)

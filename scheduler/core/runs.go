@@ -99,7 +99,7 @@ func (rn *runs) handleTaskEnd(t *task) {
 		rec.Failures++
 		rn.endRun(r, runFailed, failureReason(rec, t))
 	case isReplaced && rec.Failures > 0 && !wasLaunched:
-		rn.endRun(r, runFailed, "its last attempt failed, and before the retry it was "+rec.Reason)
+		rn.endRun(r, runFailed, "its last attempt failed, and while it waited for the retry it was "+rec.Reason)
 	case rec.Cancel:
 		rn.endRun(r, runCancelled, rec.Reason)
 	case t.wasInterrupted() && !(isBefore && t.mayHaveStarted()):

@@ -181,7 +181,7 @@ func memoryAdvice(t *task) string {
 	case auto != nil && auto.More(memoryLimit(t)) == 0:
 		return fmt.Sprintf("it had %s, and auto_memory.max allows no more", limit)
 	case auto != nil && t.run.rec.Memory != 0:
-		return fmt.Sprintf("it had %s, after an attempt with less", limit)
+		return fmt.Sprintf("it had %s, which auto_memory chose after an attempt with less had run out too", limit)
 	case auto != nil && t.job.estimates.byKey[estimateKey(auto, t.run.binding().all())] != nil:
 		return fmt.Sprintf("it had %s, based on the usage of earlier runs", limit)
 	case auto != nil:

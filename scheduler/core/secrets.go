@@ -261,7 +261,8 @@ func (sc *secrets) remove(op RemoveSecret) (Result, *Error) {
 	next := &record.Secret{Name: op.Name, Last: old.Last}
 	reason := sc.brokenUse(next)
 	if reason != "" && !op.Force {
-		return Result{}, conflict("%s of the secret %s: deploy it without, or repeat this with force (--force)",
+		return Result{}, conflict("%s of the secret %s: first deploy that job without the secret, "+
+			"or repeat this with force (--force)",
 			reason, op.Name)
 	}
 	sc.store(old, next)

@@ -21,7 +21,7 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 	case reconcile.Obsolete:
 		return t.obsoleteReason(stop.Successor)
 	case reconcile.Redundant:
-		return "not moved: the machine is active again"
+		return "this replacement is no longer needed: the old task's machine is active again"
 	case reconcile.Postponed:
 		return "postponed: the old task of its instance restarts first"
 	case reconcile.Premature:
@@ -29,7 +29,7 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 	case reconcile.Yields:
 		return fmt.Sprintf("it gets no traffic, and task %s needs its capacity", stop.Other)
 	case reconcile.MoveCancelled:
-		return "not moved: there is no capacity while the old task runs"
+		return "the move of its instance was cancelled: there is no capacity while the old task runs"
 	case reconcile.Update:
 		return j.updateReason()
 	case reconcile.UpdateNeedsCapacity:
@@ -49,7 +49,8 @@ func (j *job) stopReason() string {
 	case j.rec.Paused:
 		return "the job is paused"
 	case j.isPerAgent():
-		return "the job is per-agent, and its agent has left, does not match, or has another instance"
+		return "the job runs one instance per agent, and this task's agent has left the cluster, no longer meets " +
+			"the constraints, or has another instance"
 	}
 	return fmt.Sprintf("scaled down to %d", j.rec.Instances)
 }

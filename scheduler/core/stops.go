@@ -23,7 +23,7 @@ func (s *state) activeStop(kind api.Work) *record.Stop {
 
 // StopReason describes a stop, for the requests and runs that it blocks.
 func StopReason(rec *record.Stop) string {
-	return fmt.Sprintf("no %s for now, held by %s: %s", api.Work(rec.What).Named(), rec.By, rec.Reason)
+	return fmt.Sprintf("%s are on hold, at the request of %s: %s", api.Work(rec.What).Named(), rec.By, rec.Reason)
 }
 
 // rejectIfStopped returns an error while a kind of work is stopped.
@@ -38,7 +38,7 @@ func (s *state) rejectIfStopped(kind api.Work) *Error {
 // stop suspends kinds of work until they are resumed.
 func (st *stops) stop(op StopWork, actor string) (Result, *Error) {
 	if !st.hasFeature(featureStops) {
-		return Result{}, conflict("not all schedulers know how to hold work yet: upgrade them first")
+		return Result{}, conflict("not all schedulers support `perigee hold` yet: upgrade them first")
 	}
 	for _, kind := range op.Kinds {
 		st.put(&record.Stop{What: string(kind), Reason: op.Reason, By: actor, At: st.now, Until: op.Until})

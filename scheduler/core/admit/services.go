@@ -96,7 +96,8 @@ func usableBalancer(c *checker, u *Unit) []api.ProblemField {
 	switch {
 	case state.Registered != "" && state.Registered != service:
 		return problem("balancer", service,
-			"cannot name another service while the load balancer has instances of %q: deploy without balancer first",
+			"cannot change its service while the load balancer still has instances under %q: "+
+				"first deploy the job without balancer",
 			state.Registered)
 	case state.Registered == service, exists && state.Spec.Balancer != nil && state.Spec.Balancer.Service == service:
 		return nil
@@ -113,7 +114,7 @@ func usableBalancer(c *checker, u *Unit) []api.ProblemField {
 		case !strings.HasPrefix(other, team+"/") || !c.mayChange(other):
 			return problem("balancer", service, taken, service, name)
 		case u.Spec.Balancer.Service == "":
-			return problem("balancer", service, taken+", or this one to share it", service, name)
+			return problem("balancer", service, taken+", or set it to this name to share the service", service, name)
 		}
 	}
 	return nil

@@ -18,7 +18,8 @@ func sameOwner(c *checker, u *Unit) *Rejection {
 	case u.isBefore:
 		return conflict("%s, which update.before needs, is the name of another job: remove that first", u.Spec.Job)
 	}
-	return conflict("%s, which a task of %s needs, is the name of another job: rename the task", u.Spec.Job, u.Workflow)
+	return conflict("a task of %s would run as the job %s, but another job has that name: rename the task",
+		u.Workflow, u.Spec.Job)
 }
 
 // OwnedBy rejects a change to a task job.

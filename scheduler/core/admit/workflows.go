@@ -35,7 +35,8 @@ func awaitableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
 		location, other := strict.Index("after", i), c.specOf(a.Job)
 		if other == nil || !c.mayAwait(u, other) {
 			fields = append(fields, problem(location+".job", a.Job,
-				"there is no job %s that %s may wait for: its owners allow that with dependents", a.Job, u.Spec.Job)...)
+				"there is no job %s that %s may wait for: if it exists, its owners must add this workflow to "+
+					"that job's field dependents", a.Job, u.Spec.Job)...)
 		} else if reason := flow.CheckAwaitable(other, a.Interval); reason != "" {
 			fields = append(fields, problem(location, a.Job, "%s", reason)...)
 		}

@@ -144,7 +144,8 @@ func (s *Sources) output(from string) (*Output, error) {
 	case state != Succeeded:
 		return nil, fmt.Errorf("%s is not known: a task upstream of %s has failed", from, task)
 	case !o.has(name):
-		return nil, fmt.Errorf("%s is not known: %s wrote no value %s to $PERIGEE_VALUES (an empty list is %[3]s=[])",
+		return nil, fmt.Errorf("%s is not known: the task %s wrote no value %s to $PERIGEE_VALUES "+
+			"(for an empty list, write %[3]s=[])",
 			from, task, name)
 	default:
 		return o, nil

@@ -173,6 +173,9 @@ func summary(r api.PendingReason, fit int) string {
 	if fit > 0 {
 		return WaitsForTurn
 	}
+	if len(r.Refused) == 1 && r.Refused[0].Detail == noOffer {
+		return "waits for an offer from Mesos"
+	}
 	if r.Agents == 1 && len(r.Refused) == 1 {
 		only := r.Refused[0]
 		return fmt.Sprintf("does not fit on the only agent: %s (%s)", filterLabel(only.Filter), only.Detail)
@@ -194,6 +197,12 @@ func filterLabel(name string) string {
 	}
 	return name
 }
+
+// gpusAreOff is why no agent has GPUs.
+const gpusAreOff = "GPUs are turned off: set mesos.gpus: true in the scheduler's configuration"
+
+// noOffer is the detail for an agent that has room, but whose resources Mesos does not offer.
+const noOffer = "no offer at present"
 
 // hidden is the result of freeOn if the master does not show an agent's resources.
 const hidden = 1
@@ -253,8 +262,7 @@ func (cl *Class) detail(f filter, limit int64) string {
 		return fmt.Sprintf("needs %s, max available is %s", formatMiB(cl.need.Disk), formatMiB(limit))
 	case byFreeGPUs:
 		if limit == noGPUs {
-			return fmt.Sprintf("needs %s, and there are none without mesos.gpus: true in the scheduler's configuration",
-				gpuCount(cl.need.GPUs))
+			return fmt.Sprintf("needs %s, but %s", gpuCount(cl.need.GPUs), gpusAreOff)
 		}
 		return fmt.Sprintf("needs %s, max available is %s", gpuCount(cl.need.GPUs), formatThousandths(limit))
 	case byPorts:
@@ -272,7 +280,7 @@ func (cl *Class) detail(f filter, limit int64) string {
 			return "no offer, and Mesos shows no resources for this role: the scheduler's principal may lack " +
 				"view_roles for it"
 		}
-		return "no offer at present"
+		return noOffer
 	}
 	return ""
 }

@@ -26,7 +26,7 @@ func (p *Placer) Warnings(cl *Class) []string {
 	}
 	// A run need not request the maximum of all resources at once.
 	if short := p.shortages(largest, totals); short != "" {
-		return []string{fmt.Sprintf("%s give a run all of resources.max, even when idle: %s",
+		return []string{fmt.Sprintf("%s take a run that requests all of resources.max, even when idle: %s",
 			p.noAgentCan(), short)}
 	}
 	return nil
@@ -131,17 +131,23 @@ func (p *Placer) shortages(need Amounts, totals []Amounts) string {
 	}
 	var short []string
 	for _, r := range []struct {
-		f             filter
 		need, largest int64
+		format        func(int64) string
+		qualifier     string
 	}{
-		{byCPUs, need.CPUs, largest.CPUs}, {byMemory, need.Memory, largest.Memory},
-		{byDisk, need.Disk, largest.Disk}, {byFreeGPUs, need.GPUs, largest.GPUs},
+		{need.CPUs, largest.CPUs, cpuCount, " with its executor"},
+		{need.Memory, largest.Memory, memoryAmount, " with its executor"},
+		{need.Disk, largest.Disk, diskAmount, ""},
+		{need.GPUs, largest.GPUs, gpuCount, ""},
 	} {
-		if r.need > max(r.largest, 0) {
-			detail := (&Class{need: need}).detail(r.f, r.largest)
-			short = append(short,
-				filterNames[r.f]+" "+strings.Replace(detail, "max available is", "the largest agent has", 1))
+		if r.need <= max(r.largest, 0) {
+			continue
 		}
+		obstacle := gpusAreOff
+		if r.largest != noGPUs {
+			obstacle = "the largest agent has " + r.format(r.largest)
+		}
+		short = append(short, fmt.Sprintf("a task needs %s%s, but %s", r.format(r.need), r.qualifier, obstacle))
 	}
 	return strings.Join(short, "; ")
 }

@@ -234,6 +234,6 @@ func (u *Unevenness) describeSpread(t *record.Task) string {
 		around = fmt.Sprintf(" of %s %s", u.class.spread[u.from.level-1], u.from.parent.value)
 	}
 	from, _ := u.placer.valueOf(t, attribute)
-	return fmt.Sprintf("%s %s%s has %d instances, and %s at least two fewer",
+	return fmt.Sprintf("%s %s%s has %d instances, and %s has at least two fewer",
 		attribute, from, around, u.from.n, u.to.value)
 }

@@ -10,7 +10,7 @@ import (
 
 // InheritedStopFirstWarning is for a deploy that stops first only because of the version that it replaces.
 const InheritedStopFirstWarning = "the running version has update.stop_first, so each instance stops before its new " +
-	"task starts: to let the two overlap, first deploy only the change of update"
+	"task starts: to let the two tasks overlap, first remove update.stop_first in a deploy that changes nothing else"
 
 // ForbidsOverlap reports whether the tasks of a spec allow no other task of their instance while the job moves to
 // target. A per-agent spec only keeps two tasks off one agent, which means nothing once the job is not per-agent.

@@ -7,6 +7,7 @@ package steps
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -85,6 +86,14 @@ func (s Step) Label() string {
 		return s.Name
 	}
 	return fmt.Sprintf("batch %d", s.number)
+}
+
+// Title returns the label as the subject of a message, where a bare name such as "half" would not read as a step.
+func (s Step) Title() string {
+	if s.Name == "" || strings.HasPrefix(s.Name, "step ") {
+		return s.Label()
+	}
+	return fmt.Sprintf("step %q", s.Name)
 }
 
 // Step returns the step with an index, for a service with n instances. It returns the

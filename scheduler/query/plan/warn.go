@@ -52,7 +52,7 @@ func (p *planner) addWarnings() {
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
 	if p.mixed {
-		p.warnf("some instances do not run the spec of deploy %d: all are replaced", p.From)
+		p.warnf("some instances run another version than deploy %d, so this deploy replaces all instances", p.From)
 		p.checkDowngrade()
 	}
 	switch {
@@ -82,12 +82,13 @@ func (p *planner) checkKeptSet() {
 		return
 	}
 	if p.Action == api.PlanInPlace {
-		p.warnf("this stops the kept set of deploy %d, so a rollback can no longer switch back to it", rollout.Back)
+		p.warnf("this stops the tasks of deploy %d that update.keep keeps running, so a rollback can no longer "+
+			"switch back to them", rollout.Back)
 	}
 	canonical, err := p.submitted.Canonical()
 	if err == nil && bytes.Equal(canonical, p.state.Deploy(p.Job, rollout.Back).GetSpec()) {
-		p.warnf("the kept set of deploy %d has this spec: a deploy stops it and starts new tasks, "+
-			"whereas a rollback switches back to it", rollout.Back)
+		p.warnf("the tasks of deploy %d still run with this spec: a deploy stops them and starts new ones, "+
+			"whereas `perigee rollback` switches back to them at once", rollout.Back)
 	}
 }
 
@@ -176,7 +177,8 @@ func (p *planner) checkCluster() {
 	p.checkCompetingTasks()
 	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && p.isProduction() &&
 		slices.ContainsFunc(p.observed.Agents, func(a placement.Status) bool { return a.Preemptible }) {
-		p.warnf("this counts only free resources: the deploy may preempt tasks outside production")
+		p.warnf("the job does not fit in the resources that are free now, but the deploy may make room by " +
+			"preempting tasks outside production")
 	}
 }
 
