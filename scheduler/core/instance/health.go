@@ -7,8 +7,8 @@ const (
 	RecoveryTime = 60_000
 	// startsPerDeadline divides update.deadline into the time that a task has to become ready.
 	startsPerDeadline = 4
-	// crashLoopFailures is how many quick failures in a row make a crash loop.
-	crashLoopFailures = 2
+	// CrashLoopFailures is how many quick failures in a row make a crash loop.
+	CrashLoopFailures = 2
 )
 
 // Health says how close an instance is to serving.
@@ -59,7 +59,7 @@ func HealthOf(t Task, deadline, now int64) (health Health, until int64) {
 		return Healthy, 0
 	case t.State == reconcile.Unready:
 		return stallsAt(t.Since+min(RecoveryTime, startTime), Unready, now)
-	case t.QuickFailures >= crashLoopFailures && !t.HasBeenReady:
+	case t.QuickFailures >= CrashLoopFailures && !t.HasBeenReady:
 		return CrashLooping, 0
 	case t.LacksAgent, isPending && now >= t.Since+RecoveryTime:
 		return Unplaced, 0

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -101,7 +102,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 			oldest = t
 		}
 		checks.add(t)
-		if t.Ready && t.QuickFailures >= crashLoopThreshold && t.ReadyAt > f.afterCrashes.GetReadyAt() {
+		if t.Ready && t.QuickFailures >= instance.CrashLoopFailures && t.ReadyAt > f.afterCrashes.GetReadyAt() {
 			f.afterCrashes = t
 		}
 		f.credentials.add(v.Cluster(), t)
@@ -201,9 +202,6 @@ func (g Generations) Get(deploy uint32) uint32 {
 	return gen
 }
 
-// crashLoopThreshold is the number of consecutive quick failures after which a task counts as failing.
-const crashLoopThreshold = 2
-
 // countTasks counts the live tasks of a job, and calls visit for each.
 func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) TaskCounts {
 	c, gens := TaskCounts{Proven: map[uint32]int{}}, NewGenerations(v, r.Key)
@@ -237,7 +235,7 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) TaskCou
 		if t.IsUnready() && !t.Healthy {
 			c.Unready++
 		}
-		if t.QuickFailures >= crashLoopThreshold && !t.Ready && !t.IsUnready() {
+		if t.QuickFailures >= instance.CrashLoopFailures && !t.Ready && !t.IsUnready() {
 			c.Failing++
 		}
 		if engine.IsProven(t) {

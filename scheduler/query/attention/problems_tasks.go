@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -81,10 +82,11 @@ func diagnoseCrashLoop(v *engine.View, job string, newest *record.Task) api.Diag
 	var looping []owner
 	lastFailures := map[owner]*record.Task{}
 	v.JobTasks(job, "", func(t *record.Task) bool {
+		isLooping := !t.State.Terminal() && t.QuickFailures >= instance.CrashLoopFailures
 		switch o := (owner{t.Run, t.Instance}); {
 		case diagnose.HasFailed(t) && t.EndedAt >= lastFailures[o].GetEndedAt():
 			lastFailures[o] = t
-		case !t.State.Terminal() && t.QuickFailures >= crashLoopThreshold && len(looping) < diagnose.MaxEvidence:
+		case isLooping && len(looping) < diagnose.MaxEvidence:
 			looping = append(looping, o)
 		}
 		return true

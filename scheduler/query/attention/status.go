@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -28,7 +29,7 @@ func InstanceStatus(v *engine.View, r *record.Job, t *record.Task) string {
 		return "failing"
 	case t.IsUnready():
 		return "unready"
-	case t.QuickFailures >= crashLoopThreshold || failsToBecomeReady(v, t):
+	case t.QuickFailures >= instance.CrashLoopFailures || failsToBecomeReady(v, t):
 		return "failing"
 	case t.State != record.TaskState_TASK_STATE_PENDING:
 		return "starting"
