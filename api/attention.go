@@ -101,14 +101,21 @@ func (t Task) FailingSidecar() (sidecar Process, ok bool) {
 		return Process{}, false
 	}
 	for _, p := range t.Processes {
-		crashed := p.ExitCode == nil || *p.ExitCode != 0 // a periodic sidecar restarts after each success
-		isLooping := p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts
 		isUnhealthy := p.State == ProcessRunning && p.Check != ""
-		if p.State == ProcessFailed || isLooping || isUnhealthy {
+		if p.State == ProcessFailed || p.isCrashLooping() || isUnhealthy {
 			return p, true
 		}
 	}
 	return Process{}, false
+}
+
+// isCrashLooping reports whether a sidecar keeps crashing, even if it is running between two crashes.
+func (p Process) isCrashLooping() bool {
+	if p.State == ProcessRunning {
+		return p.Failures > crashLoopRestarts && !p.Recovered
+	}
+	crashed := p.ExitCode == nil || *p.ExitCode != 0 // a periodic sidecar restarts after each success
+	return p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts
 }
 
 // SidecarFailure describes the result of FailingSidecar. It returns "" if there is none.
@@ -118,7 +125,7 @@ func (t Task) SidecarFailure() string {
 		return ""
 	case p.State == ProcessFailed:
 		return fmt.Sprintf("sidecar %s has failed: %s", p.Name, p.Message)
-	case p.State == ProcessRestarting:
+	case p.State == ProcessRestarting, p.Check == "":
 		return fmt.Sprintf("sidecar %s is crash-looping (%d restarts): %s", p.Name, p.Restarts, p.Message)
 	default:
 		return fmt.Sprintf("sidecar %s is running, but %s", p.Name, p.CheckFailure())

@@ -121,9 +121,11 @@ func testAttention_Sidecar(t *testing.T) {
 	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"},
 		"sidecars":[{"name":"shipper","command":"./ship"}]}`)
 	task := w.awaitRunning(job, 1)[0].ID
+	shipper := api.Process{Name: "shipper", Message: "no route"}
 	report := func(state api.ProcessState, restarts, code int) []api.Attention {
 		before := w.engine.View().Task(task).GetProcesses()
-		all := []api.Process{{Name: "shipper", State: state, Restarts: restarts, ExitCode: &code, Message: "no route"}}
+		shipper.State, shipper.Restarts, shipper.ExitCode = state, restarts, &code
+		all := []api.Process{shipper}
 		update := w.mesos.update(task, core.MesosRunning, &api.Report{Processes: &all})
 		update.UUID = fmt.Append(update.UUID, restarts)
 		w.deliver(update)
@@ -137,7 +139,14 @@ func testAttention_Sidecar(t *testing.T) {
 			Cause: "Sidecar `shipper` exited with status 1.", Consequence: "The task runs without a working sidecar.",
 			NextStep: "Read the sidecar's output, and fix the error.", Command: "perigee logs " + task + " --process shipper",
 		}}}, report(api.ProcessRestarting, 4, 1))
-	require.Empty(t, report(api.ProcessRunning, 5, 1))
+	require.Empty(t, report(api.ProcessRunning, 5, 1), "an older executor does not count failures")
+
+	shipper.Failures = 6
+	betweenCrashes := report(api.ProcessRunning, 6, 1)
+	require.Len(t, betweenCrashes, 1)
+	require.Equal(t, "sidecar shipper is crash-looping (6 restarts): no route", betweenCrashes[0].Message)
+	shipper.Recovered = true
+	require.Empty(t, report(api.ProcessRunning, 7, 1))
 }
 
 func TestAttention_IsLimitedAndRespectsAccess(t *testing.T) {

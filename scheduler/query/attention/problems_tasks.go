@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -16,11 +17,14 @@ import (
 
 // This file describes the problems of a job's tasks, which are cached with its facts. Readers use Finder.OfJob.
 
+// signsOfFailure are the texts of which the JSON of a failing sidecar has at least one.
+var signsOfFailure = []string{string(api.ProcessRestarting), string(api.ProcessFailed), `"check":`, `"failures":`}
+
 // sidecarFailure is api.Task.SidecarFailure for a record. It decodes nothing for healthy tasks.
 func sidecarFailure(r *record.Task) string {
 	reported := r.GetProcesses()
-	if !strings.Contains(reported, string(api.ProcessRestarting)) &&
-		!strings.Contains(reported, string(api.ProcessFailed)) && !strings.Contains(reported, `"check":`) {
+	isReported := func(sign string) bool { return strings.Contains(reported, sign) }
+	if !slices.ContainsFunc(signsOfFailure, isReported) {
 		return ""
 	}
 	t := api.Task{State: record.StateName(r.State)}
