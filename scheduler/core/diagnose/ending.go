@@ -35,6 +35,7 @@ type ending struct {
 }
 
 func parseEnding(message string) (e ending) {
+	message = plain.Line(message) // older executors quote output with its colors
 	quotes := quotePattern.FindAllStringSubmatchIndex(message, 2)
 	summary := message
 	if len(quotes) > 0 {
