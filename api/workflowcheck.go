@@ -181,11 +181,11 @@ func (p *problems) checkRunTask(s *Spec, at string, t *WorkflowTask) {
 	case team != workflowTeam.Team():
 		p.add(at+".run", t.Run,
 			"%s belongs to another team: a workflow runs only jobs of its own team; "+
-				"to wait for this job instead, list it in after", t.Run)
+				"to wait for this job instead, list it in the workflow's own field after", t.Run)
 	case stage != workflowTeam.Stage(): // whoever may deploy the workflow must be allowed to run the job
 		p.add(at+".run", t.Run,
 			"%s is in another stage: a workflow runs only jobs of its own stage; "+
-				"to wait for this job instead, list it in after", t.Run)
+				"to wait for this job instead, list it in the workflow's own field after", t.Run)
 	}
 	other := t.Spec
 	other.Retries, other.Priority = 0, 0
