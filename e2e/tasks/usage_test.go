@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,11 +23,13 @@ kind: service
 command: sh -c 'i=0; while :; do i=$((i+1)); done & i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; wait'
 resources: {cpus: 0.1, memory: 32MiB}
 `))
+	// The executor alone uses far less, so only the busy child can exceed this. A busy machine only delays that.
+	const idleCPUs = 0.05
 	var u api.UsageReport
 	w.Await(job, "its usage is known", func() bool {
 		u = api.UsageReport{}
 		require.NoError(t, json.Unmarshal([]byte(w.Must("top", job, "-o", "json")), &u))
-		return len(u.Items) == 1 && u.Items[0].Now.CPUs > 0.05
+		return len(u.Items) == 1 && u.Items[0].Now.CPUs > idleCPUs
 	})
 	use := u.Items[0]
 	require.Greater(t, use.Now.Memory, 2*api.MiB)
@@ -38,5 +41,9 @@ resources: {cpus: 0.1, memory: 32MiB}
 	defer page.Body.Close()
 	text, err := io.ReadAll(page.Body)
 	require.NoError(t, err)
-	require.Regexp(t, `Usage <small>measured <time[^§]*<td>Memory</td>[^§]*class="hour"`, string(text))
+	_, section, found := strings.Cut(string(text), "Usage <small>measured <time")
+	require.True(t, found, "the page has no measured usage")
+	_, memoryRow, found := strings.Cut(section, "<td>Memory</td>")
+	require.True(t, found, "the usage has no row for memory")
+	require.Contains(t, memoryRow, `class="hour"`, "the chart of the last hour")
 }
