@@ -77,7 +77,7 @@ func filterJobs(jobs jobWalk, isSelected func(*record.Job) bool) jobWalk {
 
 // sortJobs returns the jobs that follow a position, which may be nil, in an order. It ranks all of them, since any may
 // belong on the page.
-func (s jobHandlers) sortJobs(v *engine.View, jobs jobWalk, order jobOrder, after *jobPosition) jobWalk {
+func (s *handlerDeps) sortJobs(v *engine.View, jobs jobWalk, order jobOrder, after *jobPosition) jobWalk {
 	var positions []jobPosition
 	jobs("", func(_ string, r *record.Job) bool {
 		p := jobPosition{s.rankOf(v, r, order.by), r.Key}
@@ -100,7 +100,7 @@ func (s jobHandlers) sortJobs(v *engine.View, jobs jobWalk, order jobOrder, afte
 }
 
 // rankOf returns a number that is lower for jobs that come earlier.
-func (s jobHandlers) rankOf(v *engine.View, r *record.Job, by api.JobOrder) int64 {
+func (s *handlerDeps) rankOf(v *engine.View, r *record.Job, by api.JobOrder) int64 {
 	switch by {
 	case api.OrderHealth:
 		return int64(slices.Index(api.JobHealths(), s.healthOf(v, r)))

@@ -17,14 +17,16 @@ import (
 // namesByPage reads a list of jobs in pages of one, and returns the last parts of their names.
 func (w *world) namesByPage(f client.JobFilter) (names string) {
 	w.Helper()
-	for f.Limit = 1; ; {
+	f.Limit = 1
+	for {
 		page, err := w.Jobs(ctx, f)
 		require.NoError(w, err)
 		for _, j := range page.Items {
 			_, _, name := api.JobKey(j.Job).Split()
 			names += name
 		}
-		if f.Cursor = page.Next; f.Cursor == "" {
+		f.Cursor = page.Next
+		if f.Cursor == "" {
 			return names
 		}
 	}

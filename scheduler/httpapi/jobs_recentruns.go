@@ -15,7 +15,7 @@ import (
 const recentRunsTimeout = time.Second
 
 // addRecentRuns sets the recent runs of the jobs that have runs.
-func (s jobHandlers) addRecentRuns(ctx context.Context, v *engine.View, jobs []api.Job) {
+func (s *handlerDeps) addRecentRuns(ctx context.Context, v *engine.View, jobs []api.Job) {
 	ctx, cancel := context.WithTimeout(ctx, recentRunsTimeout)
 	defer cancel()
 	for i, j := range jobs {
@@ -25,7 +25,7 @@ func (s jobHandlers) addRecentRuns(ctx context.Context, v *engine.View, jobs []a
 	}
 }
 
-func (s jobHandlers) recentRuns(ctx context.Context, v *engine.View, job *record.Job) *api.RecentRuns {
+func (s *handlerDeps) recentRuns(ctx context.Context, v *engine.View, job *record.Job) *api.RecentRuns {
 	out := &api.RecentRuns{Runs: []api.RecentRun{}, LastEndedAt: record.OptionalTime(lastRunEnd(job))}
 	v.RunsDescending(job.Key, "", func(r *record.Run) bool {
 		state, _ := s.runState(v, r)

@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
@@ -203,6 +204,16 @@ func timeline(c *caller, r *record.Task) []api.Moment {
 	}
 	sort.SliceStable(moments, func(a, b int) bool { return moments[a].At.Before(moments[b].At) })
 	return moments
+}
+
+// taskDiagnosis returns why a task has failed, or zero if it has not.
+func taskDiagnosis(c *caller, r *record.Task) api.Diagnosis {
+	d := diagnose.OfEnded(r)
+	if d.Cause == "" {
+		return d
+	}
+	d.Cause = c.withoutPreemptor(d.Cause)
+	return diagnose.Because(d, "Task `"+r.Id+"` failed.")
 }
 
 func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -115,16 +114,6 @@ func (s taskHandlers) getTask(ctx context.Context, v *engine.View, in *taskInput
 	t.Timeline, t.Startup = timeline(callerOf(ctx), r), startupOf(r, time.Now())
 	t.Diagnosis = taskDiagnosis(callerOf(ctx), r)
 	return reply(t), nil
-}
-
-// taskDiagnosis returns why a task has failed, or zero if it has not.
-func taskDiagnosis(c *caller, r *record.Task) api.Diagnosis {
-	d := diagnose.OfEnded(r)
-	if d.Cause == "" {
-		return d
-	}
-	d.Cause = c.withoutPreemptor(d.Cause)
-	return diagnose.Because(d, "Task `"+r.Id+"` failed.")
 }
 
 const maxKillGrace = 24 * time.Hour
