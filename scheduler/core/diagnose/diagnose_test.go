@@ -3,6 +3,7 @@ package diagnose
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -43,4 +44,22 @@ func TestOfDeploy_FallsBackToTheReason(t *testing.T) {
 	d.Failure = &record.DeployFailure{Reason: "instance 0 failed", Diagnosis: &record.Diagnosis{Cause: "Outdated."}}
 	require.Equal(t, "No instance became ready within 10m.", OfDeploy(d, "").Cause, "a release has failed it again")
 	require.Equal(t, "Deploy 2 failed.", OfDeploy(d, "").Consequence)
+}
+
+func TestOfEnded_KeepsWhatTheExecutorHasFound(t *testing.T) {
+	t.Parallel()
+	for message, want := range map[string]string{
+		"exited with status 1 after 2s; the disk of volume data is full": "The task failed: " +
+			"exited with status 1; the disk of volume data is full.",
+		"exited with status 0 after 1m3.5s, but the cached app.tgz was changed": "The task failed: " +
+			"exited with status 0, but the cached app.tgz was changed.",
+		"exited with status 1 after 2s; sidecar db was not running: killed by SIGSEGV after 3ms; " +
+			"its last line on stderr: bad page": "The task failed: exited with status 1; " +
+			"sidecar db was not running: killed by SIGSEGV; its last line on stderr: bad page.",
+		"setup step 1 of 1 (make): exited with status 127 (command not found) after 12ms": "The task failed: " +
+			"setup step 1 of 1 (make): exited with status 127 (command not found).",
+	} {
+		task := &record.Task{State: record.TaskState_TASK_STATE_FAILED, Exited: true, ExitCode: 1, Message: message}
+		assert.Equal(t, want, OfEnded(task).Cause)
+	}
 }

@@ -10,15 +10,18 @@ import (
 // Executors report the last output of a process and the failure of a check only as text, and outlive upgrades of the
 // scheduler. This file is the only reader of that text. Callers show a message that it does not know as it is.
 
+// exitText matches how a process has ended. Its groups are the signal and the hint.
+const exitText = `(?:exited with status \d+|killed by (\w+(?: \d+)?))( \([^)]*\))?`
+
 var (
-	exitPattern = regexp.MustCompile(
-		`^(?:$|(?:exited with status \d+|killed by (\w+(?: \d+)?))( \([^)]*\))?(?: after |;|$))`)
+	exitPattern  = regexp.MustCompile(`^(?:` + exitText + `)?$`)
 	checkPattern = regexp.MustCompile(`^(?:unhealthy|not healthy within)\b.*?(?:, last|immediately): (.*)`)
 	quotePattern = regexp.MustCompile(`; its last (?:line|error) on std(?:out|err): `)
 
 	// These differ between tasks that fail for the same reason.
 	timestampPattern = regexp.MustCompile(
 		`^\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z| ?[-+]\d\d:?\d\d)?\]? +`)
+	runTimePattern = regexp.MustCompile(`(` + exitText + `) after \d[\d.hmsµn]*`)
 	addressPattern = regexp.MustCompile(`^(GET )https?://[^/ ]+|^(connect) to \S+:\d+|^(gRPC) \S+:\d+`)
 )
 
@@ -27,7 +30,7 @@ const maxQuote = 200
 
 // ending is how a process has ended, according to its executor.
 type ending struct {
-	isExit bool   // it has ended by itself, and was not stopped for a timeout or a check
+	isExit bool   // it has ended by itself, and the executor has found nothing else, such as a full disk
 	signal string // that killed it, or ""
 	hint   string // the meaning of its status or signal, as " (command not found)", or ""
 	check  string // the last failure of the health check for which it was stopped, or ""
@@ -36,6 +39,7 @@ type ending struct {
 
 func parseEnding(message string) (e ending) {
 	message = plain.Line(message) // older executors quote output with its colors
+	message = withoutRunTimes(message)
 	quotes := quotePattern.FindAllStringSubmatchIndex(message, 2)
 	summary := message
 	if len(quotes) > 0 {
@@ -68,6 +72,8 @@ func (e ending) describeExit(process string, status int) string {
 }
 
 func withoutTimestamp(line string) string { return timestampPattern.ReplaceAllString(line, "") }
+
+func withoutRunTimes(message string) string { return runTimePattern.ReplaceAllString(message, "$1") }
 
 func withoutAddress(failure string) string {
 	return addressPattern.ReplaceAllString(failure, "$1$2$3")

@@ -80,7 +80,7 @@ func OfEnded(t *record.Task) api.Diagnosis {
 		return api.Diagnosis{Cause: Detailed("The task could not start", t.Message),
 			NextStep: "Check that its secrets exist, and that the job may read them.", Command: showCommand(t)}
 	}
-	return api.Diagnosis{Cause: Detailed("The task failed", t.Message),
+	return api.Diagnosis{Cause: Detailed("The task failed", withoutRunTimes(t.Message)),
 		NextStep: "Read the task's output, and fix the error.", Command: logsCommand(t)}
 }
 
