@@ -100,16 +100,19 @@ func (p *Placer) findUnmetRules(cl *Class) (cause, nextStep string) {
 		rules = append(rules, "`has "+attribute+"`")
 	}
 	switch nextStep = obstacles[byConstraint].nextStep; {
+	case len(rules) == 0 || len(rules) > maxNamedRules || len(strings.Join(rules, "")) > maxRuleBytes:
+		return "No agent meets all of the job's constraints.", nextStep
 	case len(rules) == 1:
 		return "No agent meets the constraint " + rules[0] + ".", nextStep
-	case len(rules) == 0 || len(rules) > maxNamedRules:
-		return "No agent meets all of the job's constraints.", nextStep
 	}
 	return "No agent meets the constraints " + joinWithAnd(rules, " and ") + " together.", nextStep
 }
 
-// maxNamedRules limits the attributes or constraints in a cause.
-const maxNamedRules = 3
+// Limits of a cause: the attributes or constraints that it names, and the bytes of those constraints.
+const (
+	maxNamedRules = 3
+	maxRuleBytes  = 200
+)
 
 // missingAttributes returns the attributes that a class requires, and that no agent has.
 func (p *Placer) missingAttributes(cl *Class) []string {
@@ -153,6 +156,10 @@ func (p *Placer) findOversize(cl *Class) (cause, nextStep string) {
 			return "", ""
 		}
 		largest = largest.Max(a.total)
+	}
+	if cl.need.GPUs > 0 && p.withGPUs == 0 { // without the setting, the totals of agents lack their GPUs
+		return "No agent offers GPUs to Perigee.",
+			"Ask an operator to set `mesos.gpus: true`, or to add agents with GPUs."
 	}
 	var wanted, available []string
 	for _, r := range []struct {
