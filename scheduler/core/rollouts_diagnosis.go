@@ -29,15 +29,35 @@ func (ro *rollouts) recordFailure(d *deploy, reason string, root api.Diagnosis) 
 
 // recordConsequence records what has become of a deploy that ends as failed. outcome follows "Deploy 1 failed".
 func (ro *rollouts) recordConsequence(d *deploy, outcome string) {
+	ro.setConsequence(d, fmt.Sprintf("Deploy %d failed%s.", d.rec.Number, outcome))
+}
+
+// recordRollbackWarnings records what a finished rollback has not restored.
+func (ro *rollouts) recordRollbackWarnings(d *deploy, warnings []string) {
+	if len(warnings) > 0 {
+		text := fmt.Sprintf("Deploy %d was rolled back, but %s", d.rec.Number, strings.Join(warnings, "; "))
+		ro.setConsequence(d, diagnose.Sentence(text))
+	}
+}
+
+func (ro *rollouts) setConsequence(d *deploy, consequence string) {
 	if f := d.rec.Failure; f != nil {
-		root := diagnose.Because(f.Diagnosis.API(), fmt.Sprintf("Deploy %d failed%s.", d.rec.Number, outcome))
+		root := diagnose.Because(f.Diagnosis.API(), consequence)
 		ro.editDeploy(d).Failure = &record.DeployFailure{Reason: f.Reason, Diagnosis: record.DiagnosisOf(root)}
 	}
 }
 
-// diagnoseFailures returns why tasks of a deploy have failed.
-func (ro *rollouts) diagnoseFailures(r *rollout) api.Diagnosis {
-	numbers := slices.Sorted(maps.Keys(r.rec.Failures))
+// diagnoseOutOfRetries returns why a deploy has given up on instances. Others may have failed too, and recovered.
+func (r *rollout) diagnoseOutOfRetries() api.Diagnosis {
+	hasRetries := func(number uint32) bool { return !r.isOutOfRetries(number) || r.rec.Skipped[number] }
+	return r.diagnoseFailures(slices.DeleteFunc(r.failedInstances(), hasRetries))
+}
+
+// failedInstances returns the instances with a task that has failed in the deploy, in order.
+func (r *rollout) failedInstances() []uint32 { return slices.Sorted(maps.Keys(r.rec.Failures)) }
+
+// diagnoseFailures returns why tasks of instances have failed.
+func (r *rollout) diagnoseFailures(numbers []uint32) api.Diagnosis {
 	var all []api.Diagnosis
 	for _, number := range numbers[:min(len(numbers), diagnose.MaxEvidence)] {
 		if _, exists := r.job.rec.PositionOf(number); exists {

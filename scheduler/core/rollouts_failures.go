@@ -73,7 +73,7 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 		if allowed > 0 {
 			reason = fmt.Sprintf("%d instances failed (%s); %s", failed, formatTolerated(allowed), reason)
 		}
-		ro.failDeploy(r, reason, ro.diagnoseFailures(r))
+		ro.failDeploy(r, reason, r.diagnoseOutOfRetries())
 		return true
 	}
 	step := r.step(n)
@@ -81,7 +81,7 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 	if checks != nil && checks.Healthy && len(r.rec.SidecarFailures) > 0 {
 		for instance := range r.instancesOf(step) {
 			if r.rec.SidecarFailures[instance] != "" && r.isOutOfRetries(instance) {
-				ro.failDeploy(r, step.Title()+": "+r.describeFailed(instance), ro.diagnoseFailures(r))
+				ro.failDeploy(r, step.Title()+": "+r.describeFailed(instance), r.diagnoseOutOfRetries())
 				return true
 			}
 		}
@@ -91,7 +91,8 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 	}
 	if allowed := checks.Failures.AtMost(step.Target()); int(r.rec.StepFailures) > allowed {
 		ro.failDeploy(r, fmt.Sprintf("%s: new tasks failed %s during this step (%s)",
-			step.Title(), times(int(r.rec.StepFailures)), formatTolerated(allowed)), ro.diagnoseFailures(r))
+			step.Title(), times(int(r.rec.StepFailures)), formatTolerated(allowed)),
+			r.diagnoseFailures(r.failedInstances()))
 		return true
 	}
 	return false

@@ -159,10 +159,15 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 	}
 	if stable == n {
 		reason := r.rec.Cause + fmt.Sprintf("; the instances are back on deploy %d", r.rec.Back)
+		var warnings []string
 		if len(behind) > 0 {
-			reason += ", except where an agent prevents that: " + ro.describeBlocked(r.job, behind)
+			blocked := ro.describeBlocked(r.job, behind)
+			reason += ", except where an agent prevents that: " + blocked
+			warnings = []string{"not all instances are back: " + blocked}
 		}
-		reason = strings.Join(append([]string{reason}, ro.dataWarnings(r.deploy, prev)...), "; ")
+		dataWarnings := ro.dataWarnings(r.deploy, prev)
+		reason = strings.Join(append([]string{reason}, dataWarnings...), "; ")
+		ro.recordRollbackWarnings(r.deploy, slices.Concat(dataWarnings, warnings))
 		ro.settleThrough(r.job, r.deploy.class.version())
 		ro.endDeploy(r.job, r.deploy, r.rec.Outcome, reason)
 		return

@@ -70,7 +70,7 @@ func (l *ledger) delete(key string) { l.write(key, func() Record { return nil })
 // emit adds an event. If the event has no actor, the actor is the caller of the current request.
 func (l *ledger) emit(e *record.Event) {
 	l.charge(unitsPerEvent)
-	l.chargeBytes(len(e.Reason) + len(e.Message))
+	l.chargeBytes(len(e.Reason) + len(e.Message) + e.Diagnosis.TextSize())
 	e.At = l.now
 	if e.Actor == "" {
 		e.Actor = l.actor

@@ -24,3 +24,8 @@ func (d *Diagnosis) API() api.Diagnosis {
 		Cause: d.GetCause(), Consequence: d.GetConsequence(), NextStep: d.GetNextStep(), Command: d.GetCommand(),
 	}
 }
+
+// TextSize returns the bytes of text in a diagnosis, which may be nil.
+func (d *Diagnosis) TextSize() int {
+	return len(d.GetCause()) + len(d.GetConsequence()) + len(d.GetNextStep()) + len(d.GetCommand())
+}

@@ -97,7 +97,7 @@ type DeployFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How the deploy's reason begins. An earlier version may resume the deploy, and keeps this record when it fails again.
 	Reason        string     `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	Diagnosis     *Diagnosis `protobuf:"bytes,2,opt,name=diagnosis,proto3" json:"diagnosis,omitempty"` // its consequence applies only in DEPLOY_STATE_FAILED
+	Diagnosis     *Diagnosis `protobuf:"bytes,2,opt,name=diagnosis,proto3" json:"diagnosis,omitempty"` // its consequence applies only once the deploy has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -17,7 +17,8 @@ func OfDeploy(d *record.Deploy, pausedBy string) api.Diagnosis {
 		out := causeOfDeploy(d, d.Reason)
 		return Because(out, cmp.Or(out.Consequence, fmt.Sprintf("Deploy %d failed.", d.Number)))
 	case record.DeployState_DEPLOY_STATE_ROLLED_BACK:
-		return Because(causeOfDeploy(d, d.Reason), fmt.Sprintf("Deploy %d was rolled back.", d.Number))
+		out := causeOfDeploy(d, d.Reason)
+		return Because(out, cmp.Or(out.Consequence, fmt.Sprintf("Deploy %d was rolled back.", d.Number)))
 	case record.DeployState_DEPLOY_STATE_ROLLING_BACK:
 		if isRecorded(d, d.Reason) {
 			return Because(causeOfDeploy(d, d.Reason), fmt.Sprintf("Deploy %d is being rolled back.", d.Number))
