@@ -44,8 +44,8 @@ func diagnosisFields(indent string, d api.Diagnosis) (lines []string) {
 // seeAbove replaces an error that was already shown.
 const seeAbove = "see above"
 
-// errorDetails matches what differs between repetitions of one error: run times, and the ports of instances.
-var errorDetails = lazyregexp.New(`after [\d.]+[\d.hmµns]*|[\d.]*:\d{4,5}\b`)
+// errorDetails matches what differs between repetitions of one error: run times, and the addresses that checks use.
+var errorDetails = lazyregexp.New(`after [\d.]+[\d.hmµns]*|(?:GET https?://|connect to |gRPC )[^/ ]+:\d+`)
 
 // shownErrors remembers the errors that an output has explained or quoted. A nil value remembers none.
 type shownErrors struct{ texts []string }

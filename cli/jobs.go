@@ -101,6 +101,9 @@ func listJobs(ctx context.Context, c *client.Client, f client.JobFilter) ([]api.
 		health := api.JobHealth(f.Status)
 		f.Status, f.Attention = "", true
 		jobs, err := listJobs(ctx, c, f)
+		if slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Health == "" }) {
+			return nil, fmt.Errorf("the scheduler is too old for --state %s: use --attention", health)
+		}
 		return slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Condition() != health }), err
 	}
 	jobs, err := allPages(func(cursor string) (*api.Page[api.Job], error) {

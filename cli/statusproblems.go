@@ -70,7 +70,7 @@ func (l *problemList) print(o *output) {
 		if n < l.detailed {
 			c.printDetails(o)
 		} else {
-			o.printf("%s: %s\n", c.heading(o), o.paint(bold, c[0].Cause.Headline()))
+			o.printf("%s%s: %s\n", c.heading(o), c.otherProblems(), o.paint(bold, c[0].Cause.Headline()))
 		}
 	}
 	switch hidden := len(slices.Concat(l.causes[l.shown:]...)); {
@@ -98,7 +98,7 @@ func (c sharedCause) printDetails(o *output) {
 	if len(c) == 1 {
 		heading += impactFacts(o, first)
 	}
-	o.println(heading)
+	o.println(heading + c.otherProblems())
 	d := diagnosisOf(first.Kind, first.Cause)
 	if slices.ContainsFunc(c, func(i api.Impact) bool { return i.Cause.Diagnosis.Consequence != d.Consequence }) {
 		d.Consequence = "" // it holds for only some of them
@@ -106,18 +106,26 @@ func (c sharedCause) printDetails(o *output) {
 	printDiagnosis(o, "  ", d)
 }
 
-// impactFacts returns the ready instances, the age and the number of further causes, each after a comma.
+// impactFacts returns the ready instances and the age, each after a comma.
 func impactFacts(o *output, i api.Impact) (text string) {
 	if i.Level.IsOutage() {
 		text += fmt.Sprintf(", %d/%d ready", i.Ready, i.Wanted)
 	}
-	text += prefixed(", for ", o.since(i.Since))
-	more := i.MoreCauses
-	if i.Cause.Diagnosis.Cause == "" { // an older scheduler
-		more = i.More
+	return text + prefixed(", for ", o.since(i.Since))
+}
+
+// otherProblems returns a suffix that counts the further causes of all subjects, or "".
+func (c sharedCause) otherProblems() string {
+	more := 0
+	for _, i := range c {
+		if i.Cause.Diagnosis.Cause == "" { // an older scheduler
+			more += i.More
+		} else {
+			more += i.MoreCauses
+		}
 	}
-	if more > 0 {
-		text += ", and " + english.Count(more, "other problem")
+	if more == 0 {
+		return ""
 	}
-	return text
+	return ", and " + english.Count(more, "other problem")
 }

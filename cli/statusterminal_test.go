@@ -206,3 +206,41 @@ func TestStatusOnTerminal_LeadsWithTheCauseOfAPendingTask(t *testing.T) {
 		require.NotContains(t, text, "fits on none")
 	}
 }
+
+func TestStatusOnTerminal_CountsTheOtherProblemsOfJobsThatShareACause(t *testing.T) {
+	t.Parallel()
+	var summary api.Summary
+	for _, job := range []string{"web/prod/a", "web/prod/b"} {
+		summary.Impacts = append(summary.Impacts,
+			api.Impact{Level: api.ImpactDown, Cause: crashProblem(job, "It crashes."), More: 2, MoreCauses: 1})
+	}
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs": api.Page[api.Job]{}, "GET /v1/agents": api.Page[api.Agent]{},
+		"GET /readyz": api.Readiness{Ready: true}, "GET /v1/summary": summary,
+	})
+	_, text, _ := onTerminal(t, r, "status")
+	require.Contains(t, unwrapped(text), "web/prod/b down, and 2 other problems It crashes.")
+}
+
+func TestShownErrors_IgnoreOnlyTheAddressesOfChecks(t *testing.T) {
+	t.Parallel()
+	shown := new(shownErrors)
+	for _, text := range []string{
+		"dial tcp 10.0.0.1:5432: connection refused", "dial tcp 10.0.0.2:6379: connection refused",
+		"GET http://127.0.0.1:31000/ok: status 500", "connect to 127.0.0.1:31000: connection refused",
+	} {
+		require.Equal(t, text, shown.once(text))
+	}
+	require.Equal(t, seeAbove, shown.once("GET http://127.0.0.1:31001/ok: status 500"))
+	require.Equal(t, seeAbove, shown.once("connect to 127.0.0.1:31001: connection refused"))
+}
+
+func TestJobList_SaysThatAnOlderSchedulerReportsNoHealth(t *testing.T) {
+	t.Parallel()
+	crashing := api.Job{Job: "web/prod/a", Kind: api.KindService, DetailedState: "failing",
+		Attention: []api.Attention{{Reason: api.AttentionTasksFailing, Message: crash}}}
+	r := newFakeAPI(t, map[string]any{"GET /v1/jobs": api.Page[api.Job]{Items: []api.Job{crashing}}})
+	code, out, errs := r.run("job", "list", "--state", "down")
+	require.NotZero(t, code, out)
+	require.Contains(t, errs, "--attention")
+}
