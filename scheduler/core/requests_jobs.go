@@ -144,7 +144,7 @@ func (rq *requests) removeJob(j *job) (Result, *Error) {
 		return Result{}, err
 	}
 	if w := rq.dependentRun(j); w != nil {
-		return Result{}, conflict("run %s of %s has a task that runs %s: wait for that run, or cancel it",
+		return Result{}, conflict("run %s of %s needs %s for one of its tasks: wait for that run, or cancel it",
 			w.rec.Id, w.rec.Job, j.rec.Key)
 	}
 	warnings := append(rq.breakageWarnings(j, nil), rq.groupWarnings(j.rec.Key)...)

@@ -188,7 +188,8 @@ func (c *cluster) warningsOf(op Op) (warnings []string) {
 }
 
 func TestInstance_DeployOfTheCurrentSpecWarnsOfNewerVolumes(t *testing.T) {
-	const warning = "this starts the version of deploy 1 on the volumes of instance 0, which deploy 2 has opened"
+	const warning = "this starts the version of deploy 1 on the volumes of instance 0, which deploy 2 has opened: " +
+		"the older version may be unable to read their data"
 	t.Run("alone", func(t *testing.T) {
 		c := newFailedResume(t)
 		require.Contains(t, c.warningsOf(c.versionOf(1)), warning)
