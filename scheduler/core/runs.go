@@ -133,7 +133,8 @@ func failureReason(rec *record.Run, t *task) string {
 	return fmt.Sprintf("gave up after %d attempts: %s", rec.Attempts, message)
 }
 
-func (rn *runs) endRun(r *run, state record.RunState, reason string) {
+// endRun ends a run. failedTasks are the causes of a workflow's failure.
+func (rn *runs) endRun(r *run, state record.RunState, reason string, failedTasks ...api.Diagnosis) {
 	rec := rn.editRun(r)
 	j := r.job
 	j.runs.remove(r)
@@ -141,7 +142,7 @@ func (rn *runs) endRun(r *run, state record.RunState, reason string) {
 	rec.State, rec.Reason, rec.EndedAt = state, clip(reason, maxRunReason), rn.now
 	rn.recordResult(r)
 	rn.retention.retainRun(r)
-	rn.emitRunState(r)
+	rn.emitRunState(r, failedTasks...)
 	rn.updateCoverage(r)
 	rn.recordBefore(r)
 	if w := r.parent; w != nil && w.workflow != nil {

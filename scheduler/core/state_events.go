@@ -58,11 +58,13 @@ func taskEvent(rec *record.Task, typ, message, reason string) *record.Event {
 	return e
 }
 
-func (s *state) emitRunState(r *run) { s.emitRunEvent(r, "run."+record.StateName(r.rec.State)) }
+func (s *state) emitRunState(r *run, failedTasks ...api.Diagnosis) {
+	s.emitRunEvent(r, "run."+record.StateName(r.rec.State), failedTasks...)
+}
 
 // emitRunEvent emits an event about a run. Consumers rely on the task and attempt of a run that has started. A workflow
-// run has no task of its own, so its run ID is reported as the task.
-func (s *state) emitRunEvent(r *run, typ string) {
+// run has no task of its own, so its run ID is reported as the task. failedTasks are the causes of its failure.
+func (s *state) emitRunEvent(r *run, typ string, failedTasks ...api.Diagnosis) {
 	rec := r.rec
 	id, attempt := rec.Task, rec.Attempts
 	if r.job.kind() == api.KindWorkflow && (rec.StartedAt != 0 || rec.State == runFailed) && typ != "run.active" {
@@ -79,17 +81,17 @@ func (s *state) emitRunEvent(r *run, typ string) {
 	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,
 		Workflow: owner, Date: date, Resources: rec.Resources,
 		State: record.StateName(rec.State), Reason: rec.Reason, Task: id, Attempt: attempt,
-		Actor: cmp.Or(s.actor, rec.RequestedBy), Diagnosis: s.diagnoseRunEvent(r, typ, date)})
+		Actor: cmp.Or(s.actor, rec.RequestedBy), Diagnosis: s.diagnoseRunEvent(r, typ, date, failedTasks)})
 }
 
 // diagnoseRunEvent returns nil, except for the failure of a run that has no parent to report it.
-func (s *state) diagnoseRunEvent(r *run, typ, date string) *record.Diagnosis {
+func (s *state) diagnoseRunEvent(r *run, typ, date string, failedTasks []api.Diagnosis) *record.Diagnosis {
 	if typ != "run.failed" || r.rec.Parent != nil {
 		return nil
 	}
 	root := diagnose.OfRun(r.rec, recordOf(s.taskByID[r.rec.Task]))
 	if r.job.kind() == api.KindWorkflow {
-		root = diagnose.OfWorkflowRun(r.rec, nil)
+		root = diagnose.OfWorkflowRun(r.rec, failedTasks)
 	}
 	return record.DiagnosisOf(diagnose.Because(root, diagnose.RunFailed(r.rec.Id, date)))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -88,7 +89,25 @@ func (fs *workflows) endWorkflow(w *run) {
 	fs.retention.heldRuns = append(fs.retention.heldRuns, f.held...)
 	fs.tenants.countWorkflow(w, -1)
 	w.workflow = nil
-	fs.runs.endRun(w, state, reason)
+	fs.runs.endRun(w, state, reason, fs.diagnoseFailedTasks(f)...)
+}
+
+// diagnoseFailedTasks returns why the first failed tasks and items of a run have failed.
+func (fs *workflows) diagnoseFailedTasks(f *workflowRun) (all []api.Diagnosis) {
+	for s := range f.reached {
+		if s.resolved.GetState() == runFailed && len(all) < diagnose.MaxEvidence {
+			all = append(all, diagnose.OfResolvedTask(f.run.rec, s.resolved))
+		}
+		if s.state != flow.Failed {
+			continue
+		}
+		for _, r := range s.runs {
+			if r.rec.State == runFailed && len(all) < diagnose.MaxEvidence {
+				all = append(all, diagnose.OfChildRun(s.name, r.rec, recordOf(fs.taskByID[r.rec.Task])))
+			}
+		}
+	}
+	return all
 }
 
 // describe returns the state and the reason that a run records for its result.

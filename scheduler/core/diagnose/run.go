@@ -25,6 +25,17 @@ func OfWorkflowRun(r *record.Run, tasks []api.Diagnosis) api.Diagnosis {
 	return cmp.Or(Combine(tasks), d)
 }
 
+// OfChildRun returns why a task of a workflow has failed in a run of its own. last is as in OfRun.
+func OfChildRun(task string, child *record.Run, last *record.Task) api.Diagnosis {
+	return Within("task `"+task+"`", OfRun(child, last))
+}
+
+// OfResolvedTask returns why a task of a workflow's run has failed without a run of its own.
+func OfResolvedTask(r *record.Run, t *record.ResolvedTask) api.Diagnosis {
+	return api.Diagnosis{Cause: Detailed("Task `"+t.Task+"` failed", t.Reason),
+		NextStep: "Fix the task, and rerun the workflow.", Command: "perigee workflow show " + r.Job + "/" + r.Id}
+}
+
 // RunFailed is the consequence of a run's failure. date is that of a workflow's run, or "".
 func RunFailed(run, date string) string {
 	if date != "" {

@@ -71,7 +71,7 @@ func diagnoseChildRuns(v *engine.View, run *record.Run, only string) (all []api.
 		v.RunsDescending(api.PartKey(run.Job, task), "", func(child *record.Run) bool {
 			visits++
 			if child.Parent.GetRun() == run.Id && child.State == record.RunState_RUN_STATE_FAILED {
-				all = append(all, diagnose.Within("task `"+task+"`", diagnose.OfRun(child, v.Task(child.Task))))
+				all = append(all, diagnose.OfChildRun(task, child, v.Task(child.Task)))
 			}
 			isNewer := child.CreatedAt/1000 >= run.CreatedAt/1000 // IDs begin with the second of their creation
 			return isNewer && visits < maxVisitedRuns && len(all) < diagnose.MaxEvidence
@@ -82,9 +82,7 @@ func diagnoseChildRuns(v *engine.View, run *record.Run, only string) (all []api.
 	}
 	for _, resolved := range run.Resolved {
 		if resolved.State == record.RunState_RUN_STATE_FAILED && (only == "" || resolved.Task == only) {
-			cause := diagnose.Detailed("Task `"+resolved.Task+"` failed", resolved.Reason)
-			all = append(all, api.Diagnosis{Cause: cause,
-				NextStep: "Fix the task, and rerun the workflow.", Command: workflowCommand(run.Job, run.Id)})
+			all = append(all, diagnose.OfResolvedTask(run, resolved))
 		}
 	}
 	return all
