@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal/memory"
 )
 
@@ -78,6 +80,29 @@ func testDiagnosis_MistypedAttribute(t *testing.T) {
 
 	w = w.restart()
 	require.Equal(t, want, read[api.Deploy](w, "/v1/jobs/"+diagnosed+"/deploys/1").Diagnosis, "after a failover")
+}
+
+func TestDiagnosis_FollowsAFailedDeploy(t *testing.T) {
+	bubble.Run(t, testDiagnosis_FollowsAFailedDeploy)
+}
+func testDiagnosis_FollowsAFailedDeploy(t *testing.T) {
+	const spec = `{"kind":"service","constraints":["host = host-1"],` + work + `}`
+	w := begin(t)
+	w.mustCLI("", "agent", "freeze", "host-1", "--reason", "repair")
+	w.put(diagnosed, spec)
+	bubble.Advance(11 * time.Minute)
+	require.Equal(t, "All agents are frozen or drained.", w.diagnosis(diagnosed, api.HealthDown).Cause)
+
+	w.mustCLI("", "agent", "activate", "host-1")
+	bubble.Advance(time.Minute)
+	require.Equal(t, "Deploy 1 failed, but all its instances have become ready since.",
+		w.diagnosis(diagnosed, api.HealthFailedChange).Cause)
+	require.Equal(t, "All agents are frozen or drained.",
+		read[api.Deploy](w, "/v1/jobs/"+diagnosed+"/deploys/1").Diagnosis.Cause, "the deploy keeps its own cause")
+
+	w.put(diagnosed, spec)
+	bubble.Advance(time.Minute)
+	require.Empty(t, w.attention(diagnosed), "the next step has cleared it")
 }
 
 func TestDiagnosis_Placement(t *testing.T) {
@@ -301,8 +326,11 @@ func testDiagnosis_WorkflowTask(t *testing.T) {
 	_, err := w.StartRuns(ctx, job, []api.NewRun{{}}, client.WriteOptions{})
 	require.NoError(t, err)
 	w.crash(w.awaitRunning(job+"--load", 1)[0].ID, "no table")
-	require.Equal(t, "In task `load`, the command exited with status 3: \"no table\".",
-		w.diagnosis(job, api.HealthFailedRun).Cause)
+	const cause = "In task `load`, the command exited with status 3: \"no table\"."
+	require.Equal(t, cause, w.diagnosis(job, api.HealthFailedRun).Cause)
+	failures := w.recentEvents("run.failed")
+	ofWorkflow := slices.IndexFunc(failures, func(e *record.Event) bool { return e.Job == job })
+	require.Equal(t, cause, failures[ofWorkflow].Diagnosis.GetCause())
 }
 
 func TestDiagnosis_DeployGroup(t *testing.T) { bubble.Run(t, testDiagnosis_DeployGroup) }

@@ -32,7 +32,7 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		if f.Active > 0 {
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}
-		all = append(all, deployProblems(v, r.Intent, f.Latest, now)...)
+		all = append(all, deployProblems(v, r, f, now)...)
 		all = append(all, f.sourceProblems...)
 		all = append(all, autoscaleProblems(r)...)
 		all = append(all, f.teardownProblems...)
@@ -124,8 +124,9 @@ func OfDeploy(v *engine.View, d *record.Deploy) api.Diagnosis {
 	return diagnose.WithoutExpiredTask(d, diagnose.OfDeploy(d, pausedBy), v.Task)
 }
 
-// deployProblems returns the failure of a job's newest deploy, which may be nil.
-func deployProblems(v *engine.View, last *record.Intent, d *record.Deploy, now time.Time) []api.Attention {
+// deployProblems returns the failure of a job's newest deploy.
+func deployProblems(v *engine.View, job *record.Job, f *Facts, now time.Time) []api.Attention {
+	d, last := f.Latest, job.Intent
 	outcome, reason := "", d.GetReason()
 	switch d.GetState() {
 	case record.DeployState_DEPLOY_STATE_FAILED:
@@ -148,5 +149,5 @@ func deployProblems(v *engine.View, last *record.Intent, d *record.Deploy, now t
 	}
 	return []api.Attention{{Reason: api.AttentionDeployFailed, Deploy: d.Number, At: record.OptionalTime(d.EndedAt),
 		Message:   Message(fmt.Sprintf("deploy %d %s", d.Number, outcome), reason),
-		Diagnosis: OfDeploy(v, d)}}
+		Diagnosis: diagnoseLatestDeploy(v, job, f, now)}}
 }
