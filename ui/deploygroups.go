@@ -18,6 +18,20 @@ type deployGroupPage struct {
 	MayCancel bool
 	Problem   *problem // of the first member whose deploy has failed, or nil
 	*causes
+	missing map[string]bool // jobs that the group has not created yet, or never will
+}
+
+// Exists reports whether a member's job has a page.
+func (p *deployGroupPage) Exists(m api.DeployGroupEntry) bool { return !m.Removed && !p.missing[m.Job] }
+
+func (p *deployGroupPage) findMissingJobs(v *visit) {
+	p.missing = map[string]bool{}
+	for _, m := range p.Members {
+		if m.Deploy == 0 {
+			_, err := v.Job(v.ctx(), m.Job)
+			p.missing[m.Job] = isNotFound(err)
+		}
+	}
 }
 
 // explainFailure puts the diagnosis of the deploy that has failed the group at the top of the page.
@@ -80,6 +94,7 @@ func (s *Server) addDeployGroupPages() {
 		for _, m := range g.Members {
 			p.MayCancel = p.MayCancel && v.May("cancel-deploy-group", m.Job)
 		}
+		p.findMissingJobs(v)
 		p.explainFailure(v)
 		return "Deploy group " + g.ID, p, nil
 	})
