@@ -95,10 +95,15 @@ func testMarathon_TokensSeeTheirTeams(t *testing.T) {
 	p.deployService("shop/prod/web", twoOfShop)
 
 	p.awaitMarathonApps("Bearer "+admin.Text, "200 /bank:1 /shop:3 !other/prod/web")
+	const problem = "it is not listed: other/prod does not own app /bank: " +
+		"an operator can put /bank=other/prod first in marathon.apps"
 	for name, want := range map[string][]api.Attention{"shop/prod/web": nil, "shop/prod/unlabeled": nil,
 		"other/prod/web": {{Reason: api.AttentionUnlisted, Job: "other/prod/web",
-			Message: "Marathon's API: it is not listed: other/prod does not own app /bank: " +
-				"an operator can put /bank=other/prod first in marathon.apps"}},
+			Message: "Marathon's API: " + problem, Diagnosis: api.Diagnosis{
+				Cause:       "The service has a problem in Marathon's API: " + problem + ".",
+				Consequence: "Routers that read that API may send it no traffic.",
+				NextStep:    "Correct the job's labels or ports, or the scheduler setting `marathon.apps`.",
+			}}},
 	} {
 		job, err := p.Job(t.Context(), name)
 		require.NoError(t, err)

@@ -93,9 +93,9 @@ func (s *Finder) marathonProblems(job string) []api.Attention {
 	}
 	return []api.Attention{{Reason: api.AttentionUnlisted, Message: Message("Marathon's API", problem),
 		Diagnosis: api.Diagnosis{
-			Cause:       diagnose.Detailed("Marathon's API does not list the service as its labels ask", problem),
+			Cause:       diagnose.Detailed("The service has a problem in Marathon's API", problem),
 			Consequence: "Routers that read that API may send it no traffic.",
-			NextStep:    "Correct the job's labels or ports, and deploy again.",
+			NextStep:    "Correct the job's labels or ports, or the scheduler setting `marathon.apps`.",
 		}}}
 }
 
