@@ -86,21 +86,22 @@ func TestDiagnosis_FollowsAFailedDeploy(t *testing.T) {
 	bubble.Run(t, testDiagnosis_FollowsAFailedDeploy)
 }
 func testDiagnosis_FollowsAFailedDeploy(t *testing.T) {
-	const spec = `{"kind":"service","constraints":["host = host-1"],` + work + `}`
 	w := begin(t)
 	w.mustCLI("", "agent", "freeze", "host-1", "--reason", "repair")
-	w.put(diagnosed, spec)
+	w.put(diagnosed, `{"kind":"service",`+work+`}`)
 	bubble.Advance(11 * time.Minute)
 	require.Equal(t, "All agents are frozen or drained.", w.diagnosis(diagnosed, api.HealthDown).Cause)
 
 	w.mustCLI("", "agent", "activate", "host-1")
 	bubble.Advance(time.Minute)
-	require.Equal(t, "Deploy 1 failed, but all its instances have become ready since.",
-		w.diagnosis(diagnosed, api.HealthFailedChange).Cause)
+	d := w.attention(diagnosed)[0].Diagnosis
+	require.Equal(t, "Deploy 1 failed, but all its instances have become ready since.", d.Cause)
+	require.Equal(t, "perigee bounce "+diagnosed, d.Command)
 	require.Equal(t, "All agents are frozen or drained.",
 		read[api.Deploy](w, "/v1/jobs/"+diagnosed+"/deploys/1").Diagnosis.Cause, "the deploy keeps its own cause")
 
-	w.put(diagnosed, spec)
+	_, err := w.Bounce(ctx, diagnosed, api.BounceRequest{}, client.WriteOptions{})
+	require.NoError(t, err)
 	bubble.Advance(time.Minute)
 	require.Empty(t, w.attention(diagnosed), "the next step has cleared it")
 }

@@ -22,8 +22,8 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 		return api.Diagnosis{
 			Cause:       fmt.Sprintf("Deploy %d failed, but all its instances have become ready since.", d.Number),
 			Consequence: "The deploy still counts as failed.",
-			NextStep:    "Deploy the job again to clear this problem.",
-			Command:     fmt.Sprintf("perigee deploy show %s %d", d.Job, d.Number),
+			NextStep:    "Nothing needs a repair. The next deploy or bounce clears this problem.",
+			Command:     "perigee bounce " + d.Job,
 		}
 	}
 	var pending []api.Diagnosis
