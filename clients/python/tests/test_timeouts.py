@@ -133,7 +133,9 @@ class HealthCheckTest(unittest.TestCase):
         (slow, _), (other, requests) = serve(self, delay), serve(self, lambda request: request.relay())
         with mock.patch("perigee._http._HEALTH_TIMEOUT", TIMEOUT):
             run = Client([slow, other], token=TOKEN).start_run(job)
-        self.assertEqual(([r.id for r in client.runs(job)], requests), ([run.id], []))
+        self.assertEqual([r.id for r in client.runs(job)], [run.id])
+        # Tests that run in parallel may still send requests to a port that this server has since been given.
+        self.assertEqual([(r.command, r.path) for r in requests if job in r.path], [])
 
     def test_skipped_scheduler_gets_its_full_time_if_the_others_fail(self):
         job = batch("true")
