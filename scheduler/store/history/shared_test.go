@@ -57,7 +57,7 @@ func TestTheLeaderAloneWrites(t *testing.T) {
 	require.Positive(t, leader.Stats().Batches)
 	require.Zero(t, standby.Stats().Batches)
 	require.Empty(t, standby.State(t.Context()).Problem)
-	require.EqualValues(t, 400, standby.Stats().Rows["tasks"], "it tells what there is, too")
+	s.eventually("the standby counts the rows too", func() bool { return standby.Stats().Rows["tasks"] == 400 })
 	standby.requireEachOnce(2, 201) // the standby can read it
 
 	s.leader.Store(-1) // no leader
