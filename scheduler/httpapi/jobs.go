@@ -68,7 +68,8 @@ func (s jobHandlers) listJobs(
 	prefix, sees := in.prefix(), callerOf(ctx).sees
 	isSelected := func(r *record.Job) bool {
 		_, stage, name := api.JobKey(r.Key).Split()
-		return (in.Stage == "" || in.Stage == stage) && matchName(name) && sees(r.Key) && s.matchesFilter(v, r, in)
+		matchesKey := isUnsetOr(in.Stage, stage) && matchName(name)
+		return matchesKey && sees(r.Key) && s.matchesFilter(v, r, in)
 	}
 	jobs := func(from string, yield func(string, *record.Job) bool) {
 		v.Jobs(max(from, prefix), func(r *record.Job) bool {
