@@ -7,7 +7,7 @@ command: 'while sleep 5; do echo "the ticker says $(cat now)"; done'
 resources: {cpus: 0.1, memory: 32MiB}
 sidecars:
   - name: ticker
-    command: 'while date +%T > now; do echo tick; sleep 1; done'
+    command: 'while date +%T > next && mv next now; do echo tick; sleep 1; done'  # with mv, nobody reads an empty file
     resources: {cpus: 0.05, memory: 16MiB}
     health: {command: {command: test -s now}}
 after:
