@@ -144,6 +144,7 @@ func (m *master) markAgentReachable(id string) {
 		delete(m.mesos.awaited, id)
 		delete(m.mesos.unreachable, id)
 		m.returned.agents = append(m.returned.agents, id)
+		m.tasks.resendKillsTo(id)
 	}
 }
 

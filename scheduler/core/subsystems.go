@@ -176,6 +176,8 @@ type tasks struct {
 
 	stopping []*task // live and launched tasks that are being stopped
 	toResend []*task // those whose KILL this subscription has yet to repeat
+	// returnedAgents have just reconnected. A master that did not know an agent has dropped the KILLs for its tasks.
+	returnedAgents map[string]bool
 
 	healthSkipRetries map[*task]healthSkipRetry
 }

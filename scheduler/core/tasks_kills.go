@@ -174,8 +174,31 @@ func (ts *tasks) resendKills() {
 	ts.sendQueuedKills()
 }
 
+// resendKillsTo starts over with the KILLs for the tasks of an agent that has returned.
+func (ts *tasks) resendKillsTo(agent string) {
+	if ts.returnedAgents == nil {
+		ts.returnedAgents = map[string]bool{}
+	}
+	ts.returnedAgents[agent] = true
+}
+
+// queueKillsToReturnedAgents makes one pass for all agents, since thousands can return in one step.
+func (ts *tasks) queueKillsToReturnedAgents() {
+	if len(ts.returnedAgents) == 0 {
+		return
+	}
+	for _, t := range ts.stopping {
+		hasSentKill := t.killBackoff > 0
+		if hasSentKill && ts.returnedAgents[t.rec.Agent] {
+			ts.toResend = append(ts.toResend, t)
+		}
+	}
+	ts.returnedAgents = nil
+}
+
 // sendQueuedKills fills the window. It reports whether it left work for which no response will cause a step.
 func (ts *tasks) sendQueuedKills() (more bool) {
+	ts.queueKillsToReturnedAgents()
 	batch := takeFirst(&ts.toResend, maxScannedTasks)
 	sortByID(batch)
 	for _, t := range batch {
