@@ -3,6 +3,7 @@ package fault
 import (
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,8 @@ type callAudit struct {
 	ended       map[string]exchange.Line // first terminal update of each task
 	unreachable map[string]exchange.Line // first update that reports the task's agent as unreachable
 	states      map[string]string        // of updates, by UUID
+
+	disconnections []disconnection
 }
 
 // maxCallDelay is how long a call of a former leader may take to reach the master, unless its successor's
@@ -30,7 +33,7 @@ const maxCallDelay = 500 * time.Millisecond
 func (w *world) checkCalls(lines []exchange.Line) (*callAudit, error) {
 	c := &callAudit{journal: w.journal, streams: map[string]string{}, subscribed: map[*epoch]uint64{},
 		launched: map[string]exchange.Line{}, killed: map[string]exchange.Line{}, ended: map[string]exchange.Line{},
-		unreachable: map[string]exchange.Line{}, states: map[string]string{}}
+		unreachable: map[string]exchange.Line{}, states: map[string]string{}, disconnections: w.disconnections}
 	for _, l := range lines {
 		if err := c.check(l); err != nil {
 			return nil, violationf("at %s %s said %s %v: %w", l.At.Format("15:04:05.000000"), c.streams[l.Stream],
@@ -233,10 +236,10 @@ func (c *callAudit) checkFinalState(t *record.Task) error {
 }
 
 // checkNoOverlap checks that no instance or run had two live tasks at the same time, except while a deploy replaced one
-// with the other.
+// with the other, or the agent of a stopping task was disconnected.
 func (c *callAudit) checkNoOverlap(until time.Time) error {
 	type live struct {
-		id       string
+		*record.Task
 		from, to time.Time
 	}
 	lives := map[string][]live{}
@@ -245,7 +248,7 @@ func (c *callAudit) checkNoOverlap(until time.Time) error {
 		if !launched || t.Job == web {
 			return nil
 		}
-		l := live{t.Id, from.At, until}
+		l := live{t, from.At, until}
 		if end, over := c.ended[t.Id]; over {
 			l.to = end.At
 		}
@@ -259,15 +262,34 @@ func (c *callAudit) checkNoOverlap(until time.Time) error {
 	for slot, all := range lives {
 		for i, a := range all {
 			for _, b := range all[i+1:] {
-				if a.from.Before(b.to) && b.from.Before(a.to) {
+				overlaps := a.from.Before(b.to) && b.from.Before(a.to)
+				if overlaps && !c.mayFollowEarly(a.Task, b.Task) && !c.mayFollowEarly(b.Task, a.Task) {
 					return violationf("%s had two tasks at once: %s from %s to %s, %s from %s to %s", slot,
-						a.id, a.from.Format("05.000"), a.to.Format("05.000"), b.id, b.from.Format("05.000"),
+						a.Id, a.from.Format("05.000"), a.to.Format("05.000"), b.Id, b.from.Format("05.000"),
 						b.to.Format("05.000"))
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// mayFollowEarly reports whether the rules of services let next start before old has ended. They do if old is stopping
+// on a disconnected agent, which may never return.
+func (c *callAudit) mayFollowEarly(old, next *record.Task) bool {
+	isStopping := old.StopAt != 0 && old.StopAt <= next.CreatedAt
+	created := time.UnixMilli(next.CreatedAt)
+	return old.Run == "" && isStopping && slices.ContainsFunc(c.disconnections, func(d disconnection) bool {
+		return c.launched[old.Id].At.Before(d.to) && created.After(d.from) && created.Before(d.to)
+	})
+}
+
+// disconnection is a period in which the master may have had no connection to any agent.
+type disconnection struct{ from, to time.Time }
+
+// noteDisconnection records such a period, which ends now.
+func (w *world) noteDisconnection(from time.Time) {
+	w.disconnections = append(w.disconnections, disconnection{from, time.Now()})
 }
 
 // callsSince returns a scheduler's calls since a time, including rejected ones.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,6 +19,7 @@ import (
 )
 
 func masterRestarted(w *world) {
+	defer w.noteDisconnection(time.Now())
 	before, pids := w.liveTasks(web)
 	ends := w.holdRun("master")
 	w.mesos.kill()
@@ -33,6 +35,7 @@ func masterRestarted(w *world) {
 
 // Restart all three agents, since each may have tasks.
 func agentRestarted(w *world) {
+	defer w.noteDisconnection(time.Now())
 	before, pids := w.liveTasks(web)
 	ends := w.holdRun("agent")
 	hosts := w.mesos.hosts()

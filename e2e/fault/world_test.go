@@ -32,6 +32,8 @@ type world struct {
 	consumers  []*consumer
 	stopWrites func() // stops the users
 	image      string // of some jobs, "" if the cluster runs no images
+
+	disconnections []disconnection
 }
 
 // Jobs of a world.
