@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,13 +15,6 @@ import (
 
 // allowedCauses are the only changes for which a test of a release may fail: see docs/compatibility.md.
 var allowedCauses = []string{"text for people", "wrong result"}
-
-// The tests of 102349f9, which was released without this check, require the opposite of a few tests of 38c3ddc9. No
-// version can pass both. Later releases cannot conflict, so only that one list may have this cause.
-const (
-	conflictCause = "conflict with 102349f9"
-	conflictList  = "38c3ddc.yaml"
-)
 
 // expectedFailure is an entry of compat/e2e/RELEASE.yaml.
 type expectedFailure struct {
@@ -54,8 +46,7 @@ func readExpectedFailures(path string) ([]expectedFailure, error) {
 		if !namesFailure || e.Reason == "" {
 			return nil, fmt.Errorf("%s: entry %d needs test, at, error and reason", path, i+1)
 		}
-		isConflict := e.Cause == conflictCause && filepath.Base(path) == conflictList
-		if !isConflict && !slices.Contains(allowedCauses, e.Cause) {
+		if !slices.Contains(allowedCauses, e.Cause) {
 			return nil, fmt.Errorf("%s: the cause of %s is %q, but must be one of %q: keep the old way working",
 				path, e.Test, e.Cause, allowedCauses)
 		}

@@ -64,9 +64,7 @@ func TestJudgeRelease(t *testing.T) {
 		"no tests":                  {"", nil, ran("", "pass", ""), false},
 		"intermittent":              {intermittent, nil, passed("TestA/b"), true},
 		"intermittent, and a crash": {intermittent, nil, failed(assertion+"panic: nil\n", ""), false},
-		"a new conflict": {strings.Replace(entry, "text for people", conflictCause, 1), nil,
-			failed(assertion, ""), false},
-		"another cause": {strings.Replace(entry, "text for", "new", 1), nil, failed(assertion, ""), false},
+		"another cause":             {strings.Replace(entry, "text for", "new", 1), nil, failed(assertion, ""), false},
 	} {
 		path := filepath.Join(t.TempDir(), "list.yaml")
 		require.NoError(t, os.WriteFile(path, []byte(test.list), 0o600))
