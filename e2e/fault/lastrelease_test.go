@@ -94,27 +94,39 @@ func (w *world) useVolume(n int) {
 	w.awaitDeployed(job, w.put(spec).Deploy)
 }
 
-// newFeatures returns jobs that the last release does not support.
-func newFeatures() []*api.Spec {
+// newFeature is a job that the last release does not support, and a version of that job that it supports.
+type newFeature struct{ with, without *api.Spec }
+
+// newFeatures omits s3:// artifacts, which need a scheduler setting that the release rejects.
+func newFeatures() []newFeature {
+	small := api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}
 	idle := func(job string) *api.Spec {
-		return &api.Spec{Job: job, Kind: api.KindService, Instances: new(0), Command: "true",
-			Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}}
+		return &api.Spec{Job: job, Kind: api.KindService, Instances: new(0), Command: "true", Resources: small}
+	}
+	workflow := func(undoes ...string) *api.Spec {
+		task := api.Spec{Command: "true", Resources: small}
+		tasks := map[string]*api.WorkflowTask{"create": {Spec: task}, "drop": {Spec: task, Undoes: undoes}}
+		return &api.Spec{Job: "new/test/teardown", Kind: api.KindWorkflow, Tasks: tasks}
 	}
 	private, ignoring := idle("new/test/private"), idle("new/test/ignoring")
 	private.Ports = []string{"app"}
 	private.PortMappings = map[string]api.PortMapping{"app": {Private: true}}
 	ignoring.Sidecars = []api.Sidecar{{Name: "logs", Command: "true"}}
 	ignoring.Update = &api.Update{IgnoreSidecars: []string{"logs"}}
-	return []*api.Spec{private, ignoring}
+	return []newFeature{
+		{private, idle(private.Job)},
+		{ignoring, idle(ignoring.Job)},
+		{workflow("create"), workflow()},
+	}
 }
 
 // requireRejected checks that no scheduler accepts a job with a new feature.
 func (w *world) requireRejected(status int, detail string) {
 	w.Helper()
-	for _, spec := range newFeatures() {
+	for _, feature := range newFeatures() {
 		for _, s := range w.schedulers {
-			problem := problemOf(s.tryPut(spec))
-			require.NotNil(w, problem, "%s must reject %s", s.name, spec.Job)
+			problem := problemOf(s.tryPut(feature.with))
+			require.NotNil(w, problem, "%s must reject %s", s.name, feature.with.Job)
 			require.Equal(w, status, problem.Status, problem)
 			require.ErrorContains(w, problem, detail)
 		}
@@ -124,10 +136,9 @@ func (w *world) requireRejected(status int, detail string) {
 // useNewFeatures deploys jobs with new features, and then without them, as operators must before a downgrade.
 func (w *world) useNewFeatures() {
 	w.Helper()
-	for _, spec := range newFeatures() {
-		eventually(w.T, spec.Job+" is accepted", func() error { return w.leader().tryPut(spec) })
-		w.put(&api.Spec{Job: spec.Job, Kind: spec.Kind, Instances: spec.Instances, Command: spec.Command,
-			Resources: spec.Resources})
+	for _, feature := range newFeatures() {
+		eventually(w.T, feature.with.Job+" is accepted", func() error { return w.leader().tryPut(feature.with) })
+		w.put(feature.without)
 	}
 }
 
