@@ -22,6 +22,7 @@ func (m *master) handleAgentList(list Agents) {
 	if list.OfferTimeout != m.mesos.offerTimeout {
 		m.mesos.offerTimeout, m.offers.holdUntil = list.OfferTimeout, 0
 	}
+	wereRecovered := m.mesos.recovered
 	m.awaitAgents(list)
 	m.mesos.overdue = make(map[string]bool, len(list.Overdue))
 	for _, id := range list.Overdue {
@@ -40,9 +41,21 @@ func (m *master) handleAgentList(list Agents) {
 	for _, id := range list.Recovered {
 		m.mesos.awaited[id] = true
 	}
+	m.queryTimedOut(wereRecovered)
 	m.endTasksOfReplaced()
 	m.endInstancesOfReplaced(list.Agents)
 	m.maybeQueryStrays()
+}
+
+// queryTimedOut queries the tasks of the agents that a new master has stopped waiting for. It sends no update for
+// them, so they would look healthy until the next query of the reconciliation.
+func (m *master) queryTimedOut(wereRecovered map[string]bool) {
+	for _, id := range sortedKeys(wereRecovered) {
+		isStillKnown := m.mesos.recovered[id] || m.mesos.overdue[id] || m.placer.IsListed(id)
+		if !isStillKnown {
+			m.returned.agents = append(m.returned.agents, id)
+		}
+	}
 }
 
 // endTasksOfReplaced gives up the tasks that would wait forever for an agent that has returned with a new ID. The
