@@ -183,6 +183,41 @@ func testDiagnosis_CrashLoop(t *testing.T) {
 	require.Equal(t, cause, w.recentEvents("job.failing")[0].Diagnosis.Cause)
 }
 
+// crashRepeatedly deploys a service whose first deploy fails in a crash loop.
+func (w *world) crashRepeatedly(times int) {
+	w.Helper()
+	w.put(diagnosed, `{"kind":"service","ready":{"after":"35s"},"update":{"retries":0},`+work+`}`)
+	for range times {
+		bubble.Advance(20 * time.Second)
+		w.crash(w.awaitRunning(diagnosed, 1)[0].ID, "no database")
+	}
+}
+
+func TestDiagnosis_StalledCrashLoop(t *testing.T) { bubble.Run(t, testDiagnosis_StalledCrashLoop) }
+func testDiagnosis_StalledCrashLoop(t *testing.T) {
+	w := begin(t)
+	w.crashRepeatedly(3)
+	w.mustCLI("", "agent", "freeze", "host-1", "--reason", "repair")
+	bubble.Advance(2 * time.Minute)
+	d := w.diagnosis(diagnosed, api.HealthDown)
+	require.Equal(t, "All agents are frozen or drained.", d.Cause)
+	require.Contains(t, d.Consequence, "Instances that have crashed repeatedly cannot restart.")
+}
+
+func TestDiagnosis_RecoveringCrashLoop(t *testing.T) {
+	bubble.Run(t, testDiagnosis_RecoveringCrashLoop)
+}
+func testDiagnosis_RecoveringCrashLoop(t *testing.T) {
+	w := begin(t)
+	w.crashRepeatedly(3)
+	bubble.Advance(time.Minute)
+	require.Equal(t, `The command exited with status 3: "no database".`,
+		w.diagnosis(diagnosed, api.HealthDegraded).Cause, "it is too early to say that nothing needs a repair")
+	bubble.Advance(2 * time.Minute)
+	require.Equal(t, "Deploy 1 failed, but all its instances have become ready since.",
+		w.diagnosis(diagnosed, api.HealthFailedChange).Cause)
+}
+
 func TestDiagnosis_InstancesDiffer(t *testing.T) { bubble.Run(t, testDiagnosis_InstancesDiffer) }
 func testDiagnosis_InstancesDiffer(t *testing.T) {
 	w := begin(t)

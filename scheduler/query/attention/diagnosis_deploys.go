@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -18,7 +19,8 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 	if d.State != record.DeployState_DEPLOY_STATE_FAILED {
 		return recorded
 	}
-	if wanted := WantedInstances(r, f); wanted > 0 && readyTasksOf(v, d) >= wanted {
+	wanted := WantedInstances(r, f)
+	if wanted > 0 && readyTasksOf(v, d) >= wanted && !f.isInCrashLoop(r, now) {
 		return api.Diagnosis{
 			Cause:       fmt.Sprintf("Deploy %d failed, but all its instances have become ready since.", d.Number),
 			Consequence: "The deploy still counts as failed.",
@@ -26,18 +28,12 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 			Command:     "perigee bounce " + d.Job,
 		}
 	}
-	var pending []api.Diagnosis
-	for _, i := range f.shortage.missing {
-		why := diagnosePending(v, i.Live, now)
-		if why.Cause == "" || i.Live.Deploy != d.Number {
-			return recorded
-		}
-		pending = append(pending, why)
-	}
-	if len(pending) == 0 {
+	isOfOtherDeploy := func(i diagnose.Instance) bool { return i.Live.GetDeploy() != d.Number }
+	unplaced := f.shortage.diagnoseUnplaced(v, now)
+	if unplaced.Cause == "" || slices.ContainsFunc(f.shortage.missing, isOfOtherDeploy) {
 		return recorded
 	}
-	return diagnose.Because(diagnose.Combine(pending), recorded.Consequence)
+	return diagnose.Because(unplaced, recorded.Consequence)
 }
 
 func readyTasksOf(v *engine.View, d *record.Deploy) (n int) {

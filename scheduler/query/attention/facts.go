@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
@@ -79,7 +80,17 @@ func WantedInstances(r *record.Job, f *Facts) int {
 
 // currentTaskProblems returns the problems of the job's live tasks, also those that cannot be cached.
 func (f *Facts) currentTaskProblems(v *engine.View, now time.Time) []api.Attention {
-	return slices.Concat(f.taskProblems, f.credentials.problems(v.Cluster(), now))
+	all := slices.Concat(f.taskProblems, f.credentials.problems(v.Cluster(), now))
+	for i := range all {
+		if all[i].Reason != api.AttentionTasksFailing {
+			continue
+		}
+		// A crash loop has stalled if its next tasks fit nowhere. That has to be fixed first.
+		if unplaced := f.shortage.diagnoseUnplaced(v, now); unplaced.Cause != "" {
+			all[i].Diagnosis = diagnose.Because(unplaced, "Instances that have crashed repeatedly cannot restart.")
+		}
+	}
+	return all
 }
 
 // FactsOf returns the facts about a job. It computes them once per change of the job, because lists need

@@ -55,10 +55,16 @@ const stableAfter = time.Minute
 // unstableProblems reports a crash loop between two crashes, before core counts the job as failing.
 func unstableProblems(v *engine.View, r *record.Job, f *Facts, now time.Time) []api.Attention {
 	isReported := r.Failing || f.Tasks.Failing > 0
-	if isReported || f.afterCrashes == nil || now.Sub(millis(f.afterCrashes.ReadyAt)) >= stableAfter {
+	if isReported || !f.isInCrashLoop(r, now) {
 		return nil
 	}
 	return []api.Attention{failingTasksProblem(v, r.Key, 0)}
+}
+
+// isInCrashLoop reports whether a job's tasks keep failing, or have done so too recently to count as stable.
+func (f *Facts) isInCrashLoop(r *record.Job, now time.Time) bool {
+	isBetweenCrashes := f.afterCrashes != nil && now.Sub(millis(f.afterCrashes.ReadyAt)) < stableAfter
+	return r.Failing || f.Tasks.Failing > 0 || isBetweenCrashes
 }
 
 // workflowTaskProblems returns the first problem of each reason among the live tasks of a workflow's internal jobs.

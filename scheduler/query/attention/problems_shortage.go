@@ -64,6 +64,20 @@ func (s shortage) diagnose(v *engine.View, r *record.Job, now time.Time) api.Dia
 	return cmp.Or(diagnose.Combine(all), diagnose.Unexplained(r.Key, s.describe(v, r)))
 }
 
+// diagnoseUnplaced returns why placement finds no agent for the instances that do not serve. It is zero if one of them
+// has another reason.
+func (s shortage) diagnoseUnplaced(v *engine.View, now time.Time) api.Diagnosis {
+	var all []api.Diagnosis
+	for _, i := range s.missing {
+		why := diagnosePending(v, i.Live, now)
+		if why.Cause == "" {
+			return api.Diagnosis{}
+		}
+		all = append(all, why)
+	}
+	return diagnose.Combine(all)
+}
+
 // diagnosePending returns why placement finds no agent for a task, which may be nil. It is zero if that is not so.
 func diagnosePending(v *engine.View, t *record.Task, now time.Time) api.Diagnosis {
 	if t.GetState() != record.TaskState_TASK_STATE_PENDING || t.NotBefore > now.UnixMilli() {
