@@ -75,7 +75,9 @@ func Compose(events []*record.Event, more Counts, site string) Message {
 		headline = sharedCause(events)
 	}
 	for i, e := range events {
-		count(e.Type, 1, i < maxItems)
+		if !repeatsJobEvent(e, events[:i]) {
+			count(e.Type, 1, i < maxItems)
+		}
 		if i < maxItems {
 			m.Items = append(m.Items, describe(e, events[:i], headline != "", site))
 		}
@@ -101,6 +103,15 @@ func Compose(events []*record.Event, more Counts, site string) Message {
 		m.Link += "?team=" + url.QueryEscape(team)
 	}
 	return m
+}
+
+var typesThatCountJobs = []string{"job.failing", "job.recovered", "job.quarantined", "job.released"}
+
+// repeatsJobEvent reports whether an earlier event has said the same of a job. The counts of such events name jobs, as
+// in "2 services keep failing".
+func repeatsJobEvent(e *record.Event, earlier []*record.Event) bool {
+	isSame := func(other *record.Event) bool { return other.Type == e.Type && other.Job == e.Job }
+	return slices.Contains(typesThatCountJobs, e.Type) && slices.ContainsFunc(earlier, isSame)
 }
 
 // format returns the counts as text, in the order of the given types.
@@ -133,6 +144,8 @@ func describe(e *record.Event, earlier []*record.Event, isCauseInTitle bool, sit
 		switch {
 		case isCauseInTitle:
 			cause = ""
+		case first >= 0 && e.Job != "" && earlier[first].Job == e.Job:
+			cause = "same cause as above"
 		case first >= 0:
 			cause = "same cause as " + cmp.Or(earlier[first].Job, earlier[first].Object) + " above"
 		default:

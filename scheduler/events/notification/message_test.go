@@ -139,3 +139,14 @@ func TestCompose_ShowsACauseOnce(t *testing.T) {
 	require.Equal(t, "shop/prod/b: deploy 42 failed: same cause as shop/prod/a above", m.Items[1].Title)
 	require.Equal(t, "shop/prod/c: No memory.", m.Items[2].Title)
 }
+
+func TestCompose_CountsAServiceOnce(t *testing.T) {
+	t.Parallel()
+	failing := func(job, cause string) *record.Event {
+		return &record.Event{Type: "job.failing", Job: job, Diagnosis: &record.Diagnosis{Cause: cause}}
+	}
+	a, b := failing("shop/prod/a", "No rack."), failing("shop/prod/b", "No memory.")
+	m := Compose([]*record.Event{a, b, a, b}, nil, site)
+	require.Equal(t, "2 services keep failing", m.Title)
+	require.Equal(t, "shop/prod/a: keeps failing: same cause as above", m.Items[2].Title)
+}
