@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -85,11 +86,7 @@ func (l *problemList) print(o *output) {
 
 // heading returns the subjects and their health.
 func (c sharedCause) heading(o *output) string {
-	limit := maxSubjectsNamed
-	if o.wide {
-		limit = len(c)
-	}
-	subjects := english.ListFunc(c, limit, func(i api.Impact) string { return i.Cause.Subject() })
+	subjects := english.ListFunc(c, c.namedLimit(o), func(i api.Impact) string { return i.Cause.Subject() })
 	return joinNonEmpty("  ", subjects, o.health(c[0].Health()))
 }
 
@@ -100,10 +97,24 @@ func (c sharedCause) printDetails(o *output) {
 	}
 	o.println(heading + c.otherProblems())
 	d := diagnosisOf(first.Kind, first.Cause)
-	if slices.ContainsFunc(c, func(i api.Impact) bool { return i.Cause.Diagnosis.Consequence != d.Consequence }) {
-		d.Consequence = "" // it holds for only some of them
+	differs := func(i api.Impact) bool { return i.Cause.Diagnosis.Consequence != d.Consequence }
+	if !slices.ContainsFunc(c, differs) {
+		printDiagnosis(o, "  ", d)
+		return
 	}
+	d.Consequence = ""
 	printDiagnosis(o, "  ", d)
+	for _, i := range c[:min(len(c), c.namedLimit(o))] {
+		o.println("  " + plain.Line(i.Cause.Subject()+": "+i.Cause.Diagnosis.Consequence))
+	}
+}
+
+// namedLimit returns how many subjects the output names.
+func (c sharedCause) namedLimit(o *output) int {
+	if o.wide {
+		return len(c)
+	}
+	return maxSubjectsNamed
 }
 
 // impactFacts returns the ready instances and the age, each after a comma.

@@ -244,3 +244,19 @@ func TestJobList_SaysThatAnOlderSchedulerReportsNoHealth(t *testing.T) {
 	require.NotZero(t, code, out)
 	require.Contains(t, errs, "--attention")
 }
+
+func TestStatusOnTerminal_NamesEachConsequenceOfASharedCause(t *testing.T) {
+	t.Parallel()
+	a, b := crashProblem("web/prod/a", "It crashes."), crashProblem("web/prod/b", "It crashes.")
+	a.Diagnosis.Consequence, b.Diagnosis.Consequence = "Deploy 2 was rolled back.", "Deploy 7 is paused."
+	summary := api.Summary{Impacts: []api.Impact{
+		{Level: api.ImpactFailedChange, Cause: a}, {Level: api.ImpactFailedChange, Cause: b},
+	}}
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs": api.Page[api.Job]{}, "GET /v1/agents": api.Page[api.Agent]{},
+		"GET /readyz": api.Readiness{Ready: true}, "GET /v1/summary": summary,
+	})
+	_, text, _ := onTerminal(t, r, "status")
+	require.Equal(t, 1, strings.Count(text, "It crashes."))
+	require.Contains(t, unwrapped(text), "web/prod/a: Deploy 2 was rolled back. web/prod/b: Deploy 7 is paused.")
+}
