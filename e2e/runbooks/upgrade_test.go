@@ -26,7 +26,7 @@ func TestUpgrade(t *testing.T) {
 
 // install changes the version on one machine at a time, the leader last.
 func install(w *workload, perigee string) {
-	w.must("touch restore.end") // the last release cannot hand over a `volume exec`
+	w.must("touch restore.end") // `volume exec` ends if the scheduler that it is connected to restarts
 	w.await("grep whole db-starts")
 	w.must("rm -f perigee.backup")
 	w.follow("perigee state backup perigee.backup")
