@@ -114,3 +114,9 @@
   error: repeats an earlier request
   cause: wrong result
   reason: A retried build reported that its version was deployed, although a later build had replaced it.
+
+- test: e2e TestUI_ShowsWhatNeedsAttention
+  at: browser_attention_test.go:34
+  error: '"1 run of b1 failed: test=login" is not in'
+  cause: text for people
+  reason: The page leads with the root cause, as in "The command exited with status 1. 1 run of b1 failed."
