@@ -23,6 +23,8 @@ type runGroup struct {
 	// The IDs of a backfill's runs begin with the times of their intervals.
 	isBackfill bool
 	archived   bool // runs includes the runs in history
+	// All live runs of the job were visited once. Until then, the group may have unfinished runs of any age.
+	isScanned bool
 }
 
 func (g *runGroup) add(r *record.Run) {
@@ -45,7 +47,7 @@ func (g *runGroup) lowerBound() string {
 // refresh updates the group's runs from the live state.
 func (g *runGroup) refresh(v *engine.View) {
 	from := ""
-	if g.first != "" && !g.isBackfill {
+	if g.isScanned && !g.isBackfill {
 		from = g.lowerBound()
 	}
 	v.RunsDescending(g.job, "", func(r *record.Run) bool {
@@ -57,6 +59,7 @@ func (g *runGroup) refresh(v *engine.View) {
 		}
 		return r.Id >= from
 	})
+	g.isScanned = true
 	for id, r := range g.runs {
 		if !r.State.Terminal() && v.Run(g.job, id) == nil && g.expired[id] == 0 {
 			g.expired[id] = v.Index

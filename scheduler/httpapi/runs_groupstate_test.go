@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -110,4 +111,28 @@ func testRunGroup_LeavesOutExpiredRunsWithoutHistory(t *testing.T) {
 	require.Equal(t, api.RunCounts{Total: 1, Succeeded: 1}, state.Runs)
 	require.True(t, state.LiveOnly)
 	require.NotNil(t, state.EndedAt)
+}
+
+func TestRunGroup_CountsLiveRunsThatAreOlderThanThoseInHistory(t *testing.T) {
+	bubble.Run(t, testRunGroup_CountsLiveRunsThatAreOlderThanThoseInHistory)
+}
+func testRunGroup_CountsLiveRunsThatAreOlderThanThoseInHistory(t *testing.T) {
+	const job = "ci/prod/test"
+	w := begin(t, withHistory)
+	w.put(job, batch)
+	_, err := w.StartRuns(ctx, job, []api.NewRun{{Group: "b"}, {Group: "another"}}, client.WriteOptions{})
+	require.NoError(t, err)
+	w.awaitRunning(job, 2)
+
+	bubble.Advance(2 * time.Minute)
+	later, err := w.StartRuns(ctx, job, []api.NewRun{{Group: "b"}}, client.WriteOptions{})
+	require.NoError(t, err)
+	w.awaitRunning(job, 3)
+	w.end(w.taskOf(job, later.Runs[0]), 0)
+	w.awaitHistory()
+
+	group, err := w.RunGroup(ctx, job, "b")
+	require.NoError(t, err)
+	require.Equal(t, api.RunCounts{Total: 2, Running: 1, Succeeded: 1}, group.Runs)
+	require.Nil(t, group.EndedAt)
 }
