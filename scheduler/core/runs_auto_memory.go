@@ -81,11 +81,16 @@ func (r *run) hasOwnMemory() bool { return r.ownResources().GetMemory() != 0 }
 
 // estimateMemory returns the memory of a run's next task in MiB. It gets first if no earlier run is like it.
 func (r *run) estimateMemory(auto *api.AutoMemory, first api.Bytes) uint32 {
-	memory := first
-	if e := r.job.estimates.byKey[estimateKey(auto, r.binding().all())]; e != nil {
-		memory = auto.After(api.Bytes(e.rec.Expected()) * api.MiB)
+	return max(toMiB(r.learnedMemory(auto, first)), r.rec.Memory)
+}
+
+// learnedMemory returns the memory that the usage of earlier runs like r calls for, or first if there are none.
+func (r *run) learnedMemory(auto *api.AutoMemory, first api.Bytes) api.Bytes {
+	e := r.job.estimates.byKey[estimateKey(auto, r.binding().all())]
+	if e == nil {
+		return first
 	}
-	return max(toMiB(memory), r.rec.Memory)
+	return auto.After(api.Bytes(e.rec.Expected()) * api.MiB)
 }
 
 // recordMemoryUsage adds a task's memory usage to the estimate for its run.
@@ -98,7 +103,7 @@ func (rn *runs) recordMemoryUsage(t *task) {
 	if isOutOfMemory(t.rec) { // how much it would have used is not known
 		used = max(used, t.rec.Memory)
 	}
-	if used == 0 {
+	if used == 0 || understatesMemory(t, auto, used) {
 		return
 	}
 	es, key := &t.job.estimates, estimateKey(auto, t.run.binding().all())
@@ -111,6 +116,13 @@ func (rn *runs) recordMemoryUsage(t *task) {
 	}
 	rn.editEstimate(e).Add(used, rn.now)
 	es.lru.MoveToBack(e.elem)
+}
+
+// understatesMemory reports whether a task has failed, and its usage in MiB would lower the estimate. It may have
+// failed before its peak, as all tests of a broken build do.
+func understatesMemory(t *task, auto *api.AutoMemory, used uint32) bool {
+	learned := t.run.learnedMemory(auto, t.class.spec.Needs().Memory)
+	return t.rec.State == taskFailed && auto.After(api.Bytes(used)*api.MiB) < learned
 }
 
 // retryWithMoreMemory retries an out-of-memory run once with more memory, and reports whether it did. That does not
