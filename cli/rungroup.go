@@ -26,8 +26,9 @@ type runGroupWatch struct {
 	began        time.Time
 	printed      time.Time // when progress was last printed without a terminal
 	unsuccessful []api.Run
-	total        int      // most runs that the group was known to have
-	first        *api.Run // the first that ended
+	succeeded    map[string]bool // by ID
+	total        int             // most runs that the group was known to have
+	first        *api.Run        // the first that ended
 	// Parameters with the same value in all runs seen so far, nil until there are several.
 	common map[string]string
 }
@@ -36,7 +37,7 @@ type runGroupWatch struct {
 const progressInterval = 30 * time.Second
 
 func newRunGroupWatch(o *output, c *client.Client, job, group string) *runGroupWatch {
-	return &runGroupWatch{output: o, client: c, job: job, group: group}
+	return &runGroupWatch{output: o, client: c, job: job, group: group, succeeded: map[string]bool{}}
 }
 
 // reportStarted prints the runs that have started or, if wait is set, follows their group.
@@ -88,7 +89,9 @@ func (w *runGroupWatch) handleEnded(r *api.Run) error {
 		w.common = maps.Clone(w.first.Parameters)
 	}
 	maps.DeleteFunc(w.common, func(name, value string) bool { return r.Parameters[name] != value })
+	delete(w.succeeded, r.RerunOf)
 	if r.State == "succeeded" {
+		w.succeeded[r.ID] = true
 		return nil
 	}
 	w.unsuccessful = append(w.unsuccessful, *r)
@@ -140,14 +143,16 @@ func (w *runGroupWatch) reportOutcome(g *api.RunGroup) error {
 	took := preciseDuration(g.EndedAt.Sub(g.CreatedAt))
 	// The counts include failures whose runs have expired.
 	unsuccessful := max(len(w.unsuccessful), g.Runs.Failed+g.Runs.Cancelled)
-	if unsuccessful == 0 && g.LiveOnly && g.Runs.Total < w.total {
+	// After a reconnect, the counts lack the runs that neither the live state nor that scheduler's history has.
+	succeeded := max(len(w.succeeded), g.Runs.Succeeded)
+	if unsuccessful == 0 && succeeded < w.total {
 		return failuref("the outcome of %d of %s of %s is unknown: they are no longer kept, and are not in history",
-			w.total-g.Runs.Total, english.Count(w.total, "run"), w.job)
+			w.total-succeeded, english.Count(w.total, "run"), w.job)
 	}
 	if unsuccessful == 0 {
 		if !w.isJSON() {
 			w.printf("All %s of %s in group %s succeeded, in %s.\n",
-				english.Count(g.Runs.Total, "run"), w.job, w.group, took)
+				english.Count(succeeded, "run"), w.job, w.group, took)
 		}
 		return nil
 	}

@@ -48,3 +48,33 @@ func TestRunGroup_StartingManyRunsPrintsEachWarningOnce(t *testing.T) {
 		require.Zero(t, code)
 	}
 }
+
+// After a failover, a scheduler's own history may lack runs that the last one had reported.
+func TestRunGroup_RunsMissingFromHistoryAreNotSuccesses(t *testing.T) {
+	t.Parallel()
+	code, printed := watchGroup(t,
+		&api.RunGroup{Runs: api.RunCounts{Total: 3, Running: 3}},
+		&api.RunGroup{Runs: api.RunCounts{Total: 1, Succeeded: 1}})
+	require.Contains(t, printed, "the outcome of 2 of 3 runs of web/devel/hello is unknown")
+	require.Equal(t, codeFailed, code)
+}
+
+// watchGroup follows a group whose last state is that of its end.
+func watchGroup(t *testing.T, states ...*api.RunGroup) (code int, printed string) {
+	last := states[len(states)-1]
+	last.CreatedAt = time.Now()
+	last.EndedAt = &last.CreatedAt
+	scheduler := newFakeAPI(t, map[string]any{"GET " + helloPath + "/run-groups/events": states})
+	code, out, errs := scheduler.run("run", "list", "web/devel/hello", "--group", "b", "--watch")
+	return code, out + errs
+}
+
+func TestRunGroup_ReportedSuccessesCountAfterTheyExpire(t *testing.T) {
+	t.Parallel()
+	code, printed := watchGroup(t,
+		&api.RunGroup{Runs: api.RunCounts{Total: 2, Running: 1, Succeeded: 1},
+			Ended: []api.Run{{ID: "early", State: "succeeded"}}},
+		&api.RunGroup{Runs: api.RunCounts{Total: 1, Succeeded: 1}, Ended: []api.Run{{ID: "late", State: "succeeded"}}})
+	require.Contains(t, printed, "All 2 runs of web/devel/hello in group b succeeded")
+	require.Zero(t, code)
+}
