@@ -60,7 +60,8 @@ new runs count instead of the old ones. Flags such as --memory give them other r
 	return c
 }
 
-// rerunGroup repeats the runs of a group that have ended without success.
+// rerunGroup repeats the runs of a group that have ended without success. With wait, its result is that of the whole
+// group.
 func rerunGroup(
 	ctx context.Context, o *output, c *client.Client, job, group string, changes api.NewRun, wait bool,
 ) error {
@@ -69,10 +70,20 @@ func rerunGroup(
 	if err != nil {
 		return err
 	}
-	if len(started) == 0 {
-		return o.show([]string{}, func() { o.printf("No run of %s in group %s has failed.\n", job, group) })
+	watch := newRunGroupWatch(o, c, job, group)
+	if len(started) > 0 {
+		return watch.reportStarted(ctx, started, wait)
 	}
-	return newRunGroupWatch(o, c, job, group).reportStarted(ctx, started, wait)
+	if wait { // unfinished runs, such as somebody else's reruns, may still fail
+		g, err := c.RunGroup(ctx, job, group)
+		if err != nil {
+			return err
+		}
+		if g.Runs.Succeeded < g.Runs.Total {
+			return watch.follow(ctx)
+		}
+	}
+	return o.show([]string{}, func() { o.printf("No run of %s in group %s has failed.\n", job, group) })
 }
 
 // planRerun lists the runs that rerun would repeat, or returns the error that it would get.

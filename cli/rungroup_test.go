@@ -78,3 +78,33 @@ func TestRunGroup_ReportedSuccessesCountAfterTheyExpire(t *testing.T) {
 	require.Contains(t, printed, "All 2 runs of web/devel/hello in group b succeeded")
 	require.Zero(t, code)
 }
+
+func TestRunGroup_RerunWaitsEvenIfItRepeatsNothing(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	running := &api.RunGroup{Runs: api.RunCounts{Total: 1, Running: 1}}
+	ended := func(runs api.RunCounts, listed ...api.Run) *api.RunGroup {
+		return &api.RunGroup{Runs: runs, Ended: listed, CreatedAt: now, EndedAt: &now}
+	}
+	failed := ended(api.RunCounts{Total: 1, Failed: 1}, api.Run{ID: "r", State: "failed"})
+	succeeded := ended(api.RunCounts{Total: 1, Succeeded: 1}, api.Run{ID: "r", State: "succeeded"})
+	expiredFailure := ended(api.RunCounts{Total: 1, Failed: 1})
+	for _, c := range []struct {
+		states []*api.RunGroup
+		code   int
+		want   string
+	}{
+		{[]*api.RunGroup{running, failed}, codeFailed, "1 of 1 run of web/devel/hello did not succeed"},
+		{[]*api.RunGroup{running, succeeded}, 0, "All 1 run of web/devel/hello in group b succeeded"},
+		{[]*api.RunGroup{expiredFailure}, codeFailed, "1 of 1 run of web/devel/hello did not succeed"},
+		{[]*api.RunGroup{succeeded}, 0, "No run of web/devel/hello in group b has failed."},
+	} {
+		scheduler := newFakeAPI(t, map[string]any{
+			"GET " + helloPath + "/run-groups":        api.Page[*api.RunGroup]{Items: c.states[:1]},
+			"GET " + helloPath + "/run-groups/events": c.states,
+		})
+		code, out, errs := scheduler.run("rerun", "web/devel/hello", "--group", "b", "--wait")
+		require.Contains(t, out+errs, c.want)
+		require.Equal(t, c.code, code)
+	}
+}
