@@ -89,7 +89,7 @@ func (w *runGroupWatch) handleEnded(r *api.Run) error {
 		w.common = maps.Clone(w.first.Parameters)
 	}
 	maps.DeleteFunc(w.common, func(name, value string) bool { return r.Parameters[name] != value })
-	delete(w.succeeded, r.RerunOf)
+	w.forget(r.RerunOf)
 	if r.State == "succeeded" {
 		w.succeeded[r.ID] = true
 		return nil
@@ -100,6 +100,15 @@ func (w *runGroupWatch) handleEnded(r *api.Run) error {
 			w.optionalClock(r.EndedAt), w.runLabel(r), w.state(r.State), prefixed(": ", r.Reason)))
 	}
 	return w.writeErr()
+}
+
+// forget discards the outcome of a run, because its rerun counts instead. id may be "".
+func (w *runGroupWatch) forget(id string) {
+	if id == "" {
+		return
+	}
+	delete(w.succeeded, id)
+	w.unsuccessful = slices.DeleteFunc(w.unsuccessful, func(r api.Run) bool { return r.ID == id })
 }
 
 // runLabel identifies a run by the parameters in which it differs from the others, if there are any.

@@ -108,3 +108,24 @@ func TestRunGroup_RerunWaitsEvenIfItRepeatsNothing(t *testing.T) {
 		require.Equal(t, c.code, code)
 	}
 }
+
+func TestRunGroup_RerunDuringTheWatchReplacesTheFailure(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		rerun string
+		last  api.RunCounts
+		code  int
+		want  string
+	}{
+		{"succeeded", api.RunCounts{Total: 2, Succeeded: 2}, 0, "All 2 runs of web/devel/hello in group b succeeded"},
+		{"failed", api.RunCounts{Total: 2, Succeeded: 1, Failed: 1}, codeFailed, "1 of 2 runs of web/devel/hello did"},
+	} {
+		code, printed := watchGroup(t,
+			&api.RunGroup{Runs: api.RunCounts{Total: 2, Running: 1, Failed: 1},
+				Ended: []api.Run{{ID: "flaky", State: "failed"}}},
+			&api.RunGroup{Runs: c.last,
+				Ended: []api.Run{{ID: "rerun", State: c.rerun, RerunOf: "flaky"}, {ID: "slow", State: "succeeded"}}})
+		require.Contains(t, printed, c.want)
+		require.Equal(t, c.code, code)
+	}
+}
