@@ -229,7 +229,7 @@ func (r routes) runs() {
 	read(r, operation{id: "follow-run-group", route: "GET " + groupsPath + "/events",
 		summary: "Stream the progress of a group of runs, as server-sent events",
 		description: "The data of each event is a `RunGroup`, with the runs that have ended since the event " +
-			"before. The first event has all that have ended, and the last one, when no run is unfinished, is " +
+			"before. The first events list all that have ended, and the last one, when no run is unfinished, is " +
 			"called `end`. If a run leaves the live state between two events, the stream waits until history " +
 			"has its outcome. Without history, `total` drops instead.",
 		perm: reader(ofJob), content: serverSentEvents}, groups.follow)

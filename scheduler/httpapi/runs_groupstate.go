@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -181,7 +182,7 @@ func (g *runGroup) effectiveRuns() []*record.Run {
 const maxRunsPerEvent = 5000
 
 // takeEnded returns runs that have ended since the last call, in the order in which they ended, and whether there are
-// more.
+// more. It stops at maxPageBytes, since clients reject an event of twice that size.
 func (g *runGroup) takeEnded() (ended []api.Run, more bool) {
 	var all []*record.Run
 	for _, r := range g.effectiveRuns() {
@@ -192,9 +193,16 @@ func (g *runGroup) takeEnded() (ended []api.Run, more bool) {
 	slices.SortFunc(all, func(a, b *record.Run) int {
 		return cmp.Or(cmp.Compare(a.EndedAt, b.EndedAt), cmp.Compare(a.Id, b.Id))
 	})
-	for _, r := range all[:min(len(all), maxRunsPerEvent)] {
+	bytes := 0
+	for _, r := range all {
+		if len(ended) == maxRunsPerEvent || bytes >= maxPageBytes {
+			return ended, true
+		}
+		run := runOf(r.Resolve(g.shared[r.Shared]))
+		encoded, _ := json.Marshal(run) // the stream reports an error when it encodes the event
+		bytes += len(encoded)
 		g.reported[r.Id] = true
-		ended = append(ended, runOf(r.Resolve(g.shared[r.Shared])))
+		ended = append(ended, run)
 	}
-	return ended, len(all) > maxRunsPerEvent
+	return ended, false
 }

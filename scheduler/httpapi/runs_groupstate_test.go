@@ -2,7 +2,10 @@ package httpapi_test
 
 import (
 	"context"
+	"fmt"
 	"iter"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -135,4 +138,29 @@ func testRunGroup_CountsLiveRunsThatAreOlderThanThoseInHistory(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, api.RunCounts{Total: 2, Running: 1, Succeeded: 1}, group.Runs)
 	require.Nil(t, group.EndedAt)
+}
+
+// Together, the runs exceed the size of an event that clients accept.
+func TestRunGroup_StreamsRunsWithLargeParameters(t *testing.T) {
+	bubble.Run(t, testRunGroup_StreamsRunsWithLargeParameters)
+}
+func testRunGroup_StreamsRunsWithLargeParameters(t *testing.T) {
+	const job, runs = "ci/prod/test", 450
+	var parameters []string
+	for i := range 10 {
+		parameters = append(parameters, fmt.Sprintf(`"p%d":{"default":%q}`, i, strings.Repeat("x", 4000)))
+	}
+	w := begin(t)
+	w.mesos.hold(true)
+	w.put(job, strings.Replace(batch, `"parameters":{`, `"parameters":{`+strings.Join(parameters, ",")+",", 1))
+	_, err := w.StartRuns(ctx, job, slices.Repeat([]api.NewRun{{Group: "b"}}, runs), client.WriteOptions{})
+	require.NoError(t, err)
+	_, err = w.CancelRuns(ctx, job, api.CancelRuns{Group: "b"}, client.WriteOptions{})
+	require.NoError(t, err)
+
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	cancelled, err := w.UnsuccessfulRuns(soon, job, "b")
+	require.NoError(t, err)
+	require.Equal(t, runs, len(cancelled))
 }
