@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
@@ -120,12 +121,25 @@ func (gs *groups) observeMembers(g *deployGroup) []group.Member {
 		m.HasSpec = rec.SupersededBy != "" && gs.hasSpecOf(g, i, j)
 		if back := j.deploy(rec.Back); back != nil {
 			m.IsBack = back.rec.Digest == j.target().rec.Digest
+			m.KeepsData = g.rec.State == deployRollingBack && j.forbidsDowngradeTo(back.class)
 		}
 		if d := gs.latestDeploy(g, rec); d != nil {
 			m.Latest = observeDeploy(j, d)
 		}
 	}
 	return all
+}
+
+// forbidsDowngradeTo reports whether a later version than old has opened the job's persistent volumes, and the job's
+// policy leaves a rollback to a person.
+func (j *job) forbidsDowngradeTo(old *class) bool {
+	current := j.target().class
+	sharesVolumes := j.kind() == api.KindService && current.isStateful() && old.isStateful()
+	if !sharesVolumes || current.spec.Update.OnFailure == api.FailureRollsBack {
+		return false
+	}
+	isUpgraded := func(s *slot) bool { return s.state().Volumes > old.version() }
+	return j.stableVersion() > old.version() || slices.ContainsFunc(j.slots, isUpgraded)
 }
 
 func observeDeploy(j *job, d *deploy) group.Deploy {

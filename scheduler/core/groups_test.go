@@ -105,3 +105,61 @@ func TestGroup_RejectsARevisionOfAnotherJob(t *testing.T) {
 	op.BasedOn = map[string]uint64{lastMember: 1}
 	require.Contains(t, c.try(op), "names a job that is not in specs")
 }
+
+func TestGroup_DoesNotDowngradeDataAgainstItsPolicy(t *testing.T) {
+	const keeps, returns = deployFailed, deployRolledBack
+	for _, example := range []struct {
+		name, onFailure string
+		version         int
+		want            record.DeployState
+	}{
+		{"stop", "stop", 2, keeps},
+		{"pause", "pause", 2, keeps},
+		{"rollback", "rollback", 2, returns},
+		{"only the policy changes", "stop", 1, returns},
+	} {
+		t.Run(example.name, func(t *testing.T) {
+			c := newStorageCluster(t, 3)
+			c.must(c.versionOf(1))
+			c.run(60)
+			before := c.latestOf(database).Digest
+			next := c.versionOf(example.version, fmt.Sprintf(`"update":{"on_failure":%q}`, example.onFailure))
+			c.must(groupOf(next, c.service(lastMember, 1, fitsNoAgent)))
+			c.run(15 * 60)
+			require.Equal(t, example.want, c.lastGroup().State, c.lastGroup().Reason)
+			require.Equal(t, example.want == returns, c.latestOf(database).Digest == before)
+			require.NotContains(t, c.records, record.JobKey(lastMember))
+			if example.want == keeps {
+				require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(database))
+				require.Contains(t, c.lastGroup().Reason, database+" is left unchanged: it has persistent volumes")
+			}
+		})
+	}
+}
+
+func TestGroup_DoesNotCancelAnInheritedUpgradeOfData(t *testing.T) {
+	c := newStorageCluster(t, 3)
+	c.must(c.versionOf(1))
+	c.run(60)
+	slow := c.put("service", database, 1, `"instances":3,"limits":{"host":1},"volumes":[`+dataVolume+`]`,
+		`"env":{"V":"2"},"ready":{"after":"6m"},"update":{"on_failure":"stop"}`)
+	c.must(groupOf(c.service(firstMember, 1), slow))
+	c.run(30)
+	require.Equal(t, deployInProgress, c.latestOf(database).State)
+	c.must(groupOf(c.service(firstMember, 1, fitsNoAgent), slow))
+	c.run(20 * 60)
+	require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(database), c.lastGroup().Reason)
+	require.Equal(t, deployFailed, c.lastGroup().State)
+}
+
+func TestGroup_DowngradesDataIfItIsCancelled(t *testing.T) {
+	c := newStorageCluster(t, 3)
+	c.must(c.versionOf(1))
+	c.run(60)
+	c.must(groupOf(c.versionOf(2, `"update":{"on_failure":"stop"}`), c.service(lastMember, 1, fitsNoAgent)))
+	c.run(60)
+	c.must(CancelGroup{ID: c.lastGroup().Id})
+	c.run(60)
+	require.Equal(t, deployRolledBack, c.lastGroup().State, c.lastGroup().Reason)
+	require.Equal(t, []uint32{3, 3, 3}, c.servedDeploys(database))
+}

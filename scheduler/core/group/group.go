@@ -32,6 +32,9 @@ type Member struct {
 	HasSpec bool
 	// IsBack means that the job has the spec that it had before the group.
 	IsBack bool
+	// KeepsData means that a newer version has opened the job's persistent volumes, and that its policy rules out an
+	// automatic rollback.
+	KeepsData bool
 }
 
 // Deploy is the state of a deploy. Number is 0 if there is none.

@@ -36,6 +36,7 @@ var traits = map[string]func(*Member){
 	"stopped":   func(m *Member) { m.Latest.StaysFailed = true },
 	"rollback":  func(m *Member) { m.Rollback = 3 },
 	"stuck":     func(m *Member) { m.RollbackFailed = true },
+	"upgraded":  func(m *Member) { m.KeepsData = true },
 	"first":     func(m *Member) { m.Back = 0 },
 }
 
@@ -98,6 +99,12 @@ func TestNext_RollingBack(t *testing.T) {
 	requireActions(t, &record.Group{State: rollingBack, EndedBy: "ann"}, map[string]Action{
 		"done, hotfixed":        {Kind: Redeploy},
 		"done created hotfixed": {Kind: Leave},
+		"done upgraded":         {Kind: Redeploy},
+	})
+	requireActions(t, &record.Group{State: rollingBack, EndedBy: "ann", FailedJob: "other"}, map[string]Action{
+		"done upgraded":              {Kind: GiveUp},
+		"running inherited upgraded": {Kind: GiveUp},
+		"returning upgraded":         {},
 	})
 }
 

@@ -23,7 +23,7 @@ func nextBack(g *record.Group, members []Member) Action {
 		if !m.Changed {
 			continue
 		}
-		kind, reason := m.undo()
+		kind, reason := m.undo(g)
 		if other, isBlocked := blocksRollback(g, members); isBlocked && kind != Wait {
 			return stop(members, other, g.Reason+describeRemovals(members))
 		}
@@ -38,8 +38,21 @@ func nextBack(g *record.Group, members []Member) Action {
 	return Action{Kind: End, State: rolledBack, Reason: reason}
 }
 
-// undo returns the next action for a member that the group has changed.
-func (m Member) undo() (kind Kind, reason string) {
+const keepsDataReason = "is left unchanged: it has persistent volumes, and its update.on_failure is not rollback"
+
+// undo returns the next action for a member that the group has changed. Only a person's cancel of the whole group
+// overrules a policy that protects data.
+func (m Member) undo(g *record.Group) (Kind, string) {
+	kind, reason := m.undoChange()
+	isCancelled := g.EndedBy != "" && g.FailedJob == ""
+	startsOldVersion := kind == Cancel || kind == Redeploy
+	if startsOldVersion && m.KeepsData && !isCancelled {
+		return GiveUp, keepsDataReason
+	}
+	return kind, reason
+}
+
+func (m Member) undoChange() (kind Kind, reason string) {
 	d := m.Latest
 	onlyScaled := m.Deploy == 0 && !m.Inherited
 	switch {
