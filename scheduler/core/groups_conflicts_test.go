@@ -184,3 +184,23 @@ func TestGroup_RecordsACancelDuringItsRollback(t *testing.T) {
 	c.must(CancelGroup{ID: c.lastGroup().Id})
 	require.Equal(t, "ann", c.lastGroup().EndedBy)
 }
+
+func TestGroup_FailsIfADeployCannotBeReversed(t *testing.T) {
+	for name, update := range map[string]string{
+		"in progress": `"update":{"strategy":"canary","steps":[{"instances":1,"manual":true}]}`,
+		"old set":     `"update":{"strategy":"blue-green","keep":"1h"}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newStorageCluster(t, 2)
+			c.must(c.service(firstMember, 1, `"constraints":["rack = r1"]`))
+			c.must(groupOf(c.service(firstMember, 1, `"constraints":["rack = r2"]`, update),
+				c.service(lastMember, 1, fitsNoAgent)))
+			c.rack("r1", false)
+			c.must(CancelGroup{ID: c.lastGroup().Id})
+			c.run(11 * 60)
+			require.Equal(t, []uint32{2}, c.servedDeploys(firstMember))
+			require.Equal(t, deployFailed, c.lastGroup().State, c.lastGroup().Reason)
+			require.Contains(t, c.lastGroup().Reason, firstMember+" is not rolled back: ")
+		})
+	}
+}

@@ -43,7 +43,7 @@ const keepsDataReason = "is left unchanged: it has persistent volumes, and its u
 // undo returns the next action for a member that the group has changed. Only a person's cancel of the whole group
 // overrules a policy that protects data.
 func (m Member) undo(g *record.Group) (Kind, string) {
-	kind, reason := m.undoChange()
+	kind, reason := m.undoChange(g)
 	isCancelled := g.EndedBy != "" && g.FailedJob == ""
 	startsOldVersion := kind == Cancel || kind == Redeploy
 	if startsOldVersion && m.KeepsData && !isCancelled {
@@ -52,9 +52,10 @@ func (m Member) undo(g *record.Group) (Kind, string) {
 	return kind, reason
 }
 
-func (m Member) undoChange() (kind Kind, reason string) {
+func (m Member) undoChange(g *record.Group) (kind Kind, reason string) {
 	d := m.Latest
 	onlyScaled := m.Deploy == 0 && !m.Inherited
+	wasReversedByGroup := m.Job != g.FailedJob && !m.Inherited
 	switch {
 	case m.SupersededBy != "":
 		return Leave, m.leftUnchanged()
@@ -68,6 +69,8 @@ func (m Member) undoChange() (kind Kind, reason string) {
 		return Leave, ""
 	case m.Created:
 		return Remove, ""
+	case d.StaysFailed && wasReversedByGroup:
+		return GiveUp, "is not rolled back: " + d.Reason
 	case d.StaysFailed:
 		return Leave, d.Reason
 	case m.IsBack && d.hasFailed() && !m.Inherited: // it has undone itself
