@@ -190,11 +190,17 @@ func (ds *deploys) finishBefore(r *rollout) {
 	ds.makeTarget(j, d, rec)
 }
 
-// checkBeforeDeadline fails a deploy whose run gets no agent. The executor enforces the run's own timeout.
+// checkBeforeDeadline fails a deploy whose run gets no agent, except in a mass outage. The executor enforces the
+// run's own timeout.
 func (ro *rollouts) checkBeforeDeadline(r *rollout) {
 	run := ro.beforeRunOf(r)
 	if run == nil || !ro.mesos.subscribed {
 		return // checked again on subscription
+	}
+	awaitsEndOfOutage := ro.cluster.Outage != nil && run.task != nil && !run.task.launched()
+	ro.setAwaitsAgent(r, awaitsEndOfOutage)
+	if awaitsEndOfOutage {
+		return
 	}
 	limit, verb := r.policy.Deadline.Millis(), "start"
 	if run.rec.StartedAt != 0 {

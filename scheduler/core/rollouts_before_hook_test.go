@@ -229,3 +229,30 @@ func TestBefore_StartsForANewServiceThatIsNearItself(t *testing.T) {
 		require.Equal(t, wantsLaunch, w.live(migration)[0].LaunchedAt != 0, "near %s", near)
 	}
 }
+
+func TestBefore_OutlastsAMassOutage(t *testing.T) {
+	c, _ := newPartitioned(t, allRacks, onEachHost)
+	c.must(c.service(frontend, 2, onEachHost, `"update":{"before":{"command":"migrate"}}`))
+	c.pass(15 * minute)
+	c.failOver()
+	c.run(5)
+	c.pass(15 * minute)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State, c.latestOf(frontend).Reason)
+
+	c.partitionRacks(false, allRacks...)
+	task := c.live(frontend + "--before")[0]
+	c.end(c.agent(task.Agent), task.Id, MesosFinished)
+	c.run(200)
+	require.Equal(t, []uint32{2, 2, 2, 2, 2, 2}, c.servedDeploys(frontend))
+}
+
+func TestBefore_GetsAFullDeadlineAfterAMassOutage(t *testing.T) {
+	c, _ := newPartitioned(t, allRacks, onEachHost)
+	c.must(c.service(frontend, 2, fitsNoAgent, `"update":{"before":{"command":"migrate"}}`))
+	c.pass(15 * minute)
+	c.partitionRacks(false, allRacks...)
+	c.pass(9 * minute)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+	c.pass(3 * minute)
+	require.Contains(t, c.latestOf(frontend).Reason, "update.before did not start within 10m")
+}

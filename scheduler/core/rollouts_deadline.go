@@ -35,6 +35,11 @@ func (ro *rollouts) awaitsEndOfOutage(j *job) bool {
 // holdDeadline records whether a rollout waits for a lost agent. Its deadline starts over once that wait ends.
 func (ro *rollouts) holdDeadline(r *rollout) (isHeld bool) {
 	isHeld = ro.awaitsEndOfOutage(r.job) || ro.awaitsLostAgent(r.job)
+	ro.setAwaitsAgent(r, isHeld)
+	return isHeld
+}
+
+func (ro *rollouts) setAwaitsAgent(r *rollout, isHeld bool) {
 	if isHeld != r.rec.AwaitsAgent {
 		ro.editRollout(r).AwaitsAgent = isHeld
 		ro.restartDeadline(r)
@@ -42,7 +47,6 @@ func (ro *rollouts) holdDeadline(r *rollout) (isHeld bool) {
 	if isHeld {
 		ro.touchAt(r.job, ro.now+capacityWait) // nothing touches the job when an agent reconnects
 	}
-	return isHeld
 }
 
 func (ro *rollouts) restartDeadline(r *rollout) {
