@@ -130,7 +130,11 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 		ds.runs.decideCron(j) // by the old schedule
 	}
-	secrets := ds.rotationOf(j).ForSpec(ds.rolledOutSecrets(p.class))
+	chooseSecrets := ds.rotationOf(j).ForSpec
+	if op.RedeployOf != 0 {
+		chooseSecrets = ds.rotationOf(j).ForRedeploy
+	}
+	secrets := chooseSecrets(ds.rolledOutSecrets(p.class))
 	d := ds.addDeploy(p.class, op.Notes, actor)
 	d.rec.Secrets = secrets.Pins()
 	ds.deployTaskJobs(j, d, tasks, op, actor)

@@ -25,3 +25,13 @@ func TestRollBack_ToAScheduleThatDoesNotParse(t *testing.T) {
 	require.ErrorContains(t, w.reply.Err, "Europe/Nowhere")
 	require.EqualValues(t, 2, w.core.jobByKey["a/prod/tick"].rec.Deploy)
 }
+
+func TestRedeploy_SkipsAFailedSecret(t *testing.T) {
+	w := newRotationWorld(t)
+	w.rotate()
+	w.timeOut()
+	// The command stands for a tag that has moved.
+	moved := bytes.Replace(w.service().target().rec.Spec, []byte(`"two"`), []byte(`"moved"`), 1)
+	w.must(PutJob{Job: w.job(moved), RedeployOf: w.service().rec.Deploy})
+	w.requireRuns("moved", 1)
+}

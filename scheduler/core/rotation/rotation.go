@@ -85,7 +85,7 @@ func (j Job) ForSpec(secrets []Secret) (c Choice) {
 	return c
 }
 
-// ForRedeploy returns the versions for a bounce, a secret's deploy, or the rollback of a group.
+// ForRedeploy returns the versions for a bounce, a redeploy, a secret's deploy, or the rollback of a group.
 func (j Job) ForRedeploy(secrets []Secret) (c Choice) {
 	for _, s := range secrets {
 		c = append(c, j.newestAccepted(s))
