@@ -106,6 +106,25 @@ func testDiagnosis_FollowsAFailedDeploy(t *testing.T) {
 	require.Empty(t, w.attention(diagnosed), "the next step has cleared it")
 }
 
+func TestDiagnosis_FailedRollback(t *testing.T) { bubble.Run(t, testDiagnosis_FailedRollback) }
+func testDiagnosis_FailedRollback(t *testing.T) {
+	w := begin(t)
+	w.put(diagnosed, `{"kind":"service",`+work+`}`)
+	bubble.Advance(time.Minute)
+	w.put(diagnosed, `{"kind":"service","env":{"V":"bad"},`+
+		`"update":{"strategy":"canary","steps":[{"instances":1,"manual":true}]},`+work+`}`)
+	bubble.Advance(time.Minute)
+	w.mustCLI("", "agent", "freeze", "host-1", "--reason", "repair")
+	_, err := w.Rollback(ctx, diagnosed, api.RollbackRequest{}, client.WriteOptions{})
+	require.NoError(t, err)
+	bubble.Advance(11 * time.Minute)
+	deploy := read[api.Deploy](w, "/v1/jobs/"+diagnosed+"/deploys/2")
+	require.Equal(t, api.DeployFailed, deploy.State)
+	problems := w.attention(diagnosed)
+	i := slices.IndexFunc(problems, func(a api.Attention) bool { return a.Reason == api.AttentionDeployFailed })
+	require.Equal(t, deploy.Diagnosis, problems[i].Diagnosis, "the unwanted version serves, which is no recovery")
+}
+
 func TestDiagnosis_Placement(t *testing.T) {
 	resources := func(cpus float64, memory string) string {
 		return fmt.Sprintf(`"command":"x","resources":{"cpus":%v,"memory":%q}`, cpus, memory)

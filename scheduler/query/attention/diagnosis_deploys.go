@@ -19,8 +19,7 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 	if d.State != record.DeployState_DEPLOY_STATE_FAILED {
 		return recorded
 	}
-	wanted := WantedInstances(r, f)
-	if wanted > 0 && readyTasksOf(v, d) >= wanted && !f.isInCrashLoop(r, now) {
+	if hasRecovered(v, r, f) && !f.isInCrashLoop(r, now) {
 		return api.Diagnosis{
 			Cause:       fmt.Sprintf("Deploy %d failed, but all its instances have become ready since.", d.Number),
 			Consequence: "The deploy still counts as failed.",
@@ -36,12 +35,21 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 	return diagnose.Because(unplaced, recorded.Consequence)
 }
 
-func readyTasksOf(v *engine.View, d *record.Deploy) (n int) {
+// hasRecovered reports whether a job's newest deploy has got the ready instances that it lacked when it failed. That
+// is no recovery after a failed rollback, which was to replace them.
+func hasRecovered(v *engine.View, r *record.Job, f *Facts) bool {
+	d := f.Latest
+	if d.Number != r.Deploy {
+		return false
+	}
+	ready, lastReadyAt := 0, int64(0)
 	v.JobTasks(d.Job, "", func(t *record.Task) bool {
 		if t.Deploy == d.Number && t.Ready && !t.State.Terminal() {
-			n++
+			ready++
+			lastReadyAt = max(lastReadyAt, t.ReadyAt)
 		}
 		return true
 	})
-	return n
+	wanted := WantedInstances(r, f)
+	return wanted > 0 && ready >= wanted && lastReadyAt >= d.EndedAt
 }
