@@ -80,6 +80,11 @@ func Run(ctx context.Context, o Options) error {
 	if err := o.chooseDirAndUser(); err != nil {
 		return err
 	}
+	if o.Fresh {
+		if err := o.checkOnlyState(); err != nil {
+			return err
+		}
+	}
 	lock, err := o.lock()
 	if err != nil {
 		return err
