@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -15,7 +16,7 @@ const secretsPath = "/v1/secrets"
 // secretPath returns the path and the query for a secret named team/name or team/stage/name.
 func secretPath(name string) (string, url.Values, error) {
 	parts := strings.Split(name, "/")
-	if len(parts) < 2 || len(parts) > 3 {
+	if len(parts) < 2 || len(parts) > 3 || slices.Contains(parts, "") {
 		return "", nil, fmt.Errorf("%q is not the name of a secret: write it as shop/database, "+
 			"or as shop/prod/database for the jobs of one stage", name)
 	}
