@@ -89,12 +89,16 @@ func (c *Client) Pools(ctx context.Context) (*api.Page[api.Pool], error) {
 
 // SetPool creates a pool, given as team/name, or changes its size.
 func (c *Client) SetPool(ctx context.Context, name string, r api.PoolRequest, o WriteOptions) (*api.Changed, error) {
-	return c.changeCluster(ctx, http.MethodPut, poolsPath+"/"+name, r, o)
+	return c.changeCluster(ctx, http.MethodPut, poolPath(name), r, o)
 }
 
 // RemovePool removes a pool that no workflow uses.
 func (c *Client) RemovePool(ctx context.Context, name string, o WriteOptions) (*api.Changed, error) {
-	return c.changeCluster(ctx, http.MethodDelete, poolsPath+"/"+name, nil, o)
+	return c.changeCluster(ctx, http.MethodDelete, poolPath(name), nil, o)
+}
+
+func poolPath(name string) string {
+	return poolsPath + "/" + (&url.URL{Path: name}).EscapedPath()
 }
 
 func postToJob[T any](ctx context.Context, c *Client, job, rest string, value any, o WriteOptions) (*T, error) {
