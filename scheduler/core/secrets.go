@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -169,14 +170,33 @@ func (sc *secrets) countForTeam(name string) (stored, removed int) {
 // usersOf returns the jobs that may use a secret, sorted by key.
 func (sc *secrets) usersOf(secret string) (all []*job) {
 	parts := strings.Split(secret, "/")
+	mayUse := func(d *deploy) bool { return len(d.class.spec.Secrets) > 0 || path.Base(secret) == LoginsSecret }
 	for _, key := range slices.Sorted(maps.Keys(sc.jobByKey)) {
 		j := sc.jobByKey[key]
-		if j.team == parts[0] && (len(parts) == 2 || j.stage == parts[1]) &&
-			(len(j.target().class.spec.Secrets) > 0 || path.Base(secret) == LoginsSecret) && !j.rec.Removing {
+		isInScope := j.team == parts[0] && (len(parts) == 2 || j.stage == parts[1])
+		if isInScope && !j.rec.Removing && slices.ContainsFunc(j.deploysInUse(), mayUse) {
 			all = append(all, j)
 		}
 	}
 	return all
+}
+
+// deploysInUse returns the current deploy, and then the others that may still start tasks, as in a rollback.
+func (j *job) deploysInUse() []*deploy {
+	all := []*deploy{j.target()}
+	for _, d := range j.deploys {
+		if d != j.target() && (j.usesDeploy(d.rec.Number) || j.isUsedByWorkflow(d.rec.Number)) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// isUsedByWorkflow is like neededByWorkflow, but leaves out the deploys that the workflow only keeps.
+func (j *job) isUsedByWorkflow(number uint32) bool {
+	return j.workflow != nil && slices.ContainsFunc(j.workflow.deploys, func(d *deploy) bool {
+		return d.rec.TaskDeploys[j.taskName()] == number && j.workflow.usesDeploy(d.rec.Number)
+	})
 }
 
 // brokenUse describes the first job that would lose a value if a secret became next, "" if none would.
@@ -188,12 +208,25 @@ func (sc *secrets) brokenUse(next *record.Secret) string {
 		return sc.find(name)
 	})
 	for _, j := range sc.usersOf(next.Name) {
-		spec := j.target().class.spec
-		uses, left := SecretFinder(sc.find).ResolveAll(spec, nil), changed.ResolveAll(spec, nil)
-		for _, name := range slices.Sorted(maps.Keys(uses)) {
-			if _, ok := left[name]; !ok {
-				return fmt.Sprintf("%s uses the field %s", j.rec.Key, uses[name].Field)
+		for _, d := range j.deploysInUse() {
+			switch field := SecretFinder(sc.find).lostField(changed, d.class.spec); {
+			case field == "":
+			case d == j.target():
+				return fmt.Sprintf("%s uses the field %s", j.rec.Key, field)
+			default:
+				return fmt.Sprintf("deploy %d of %s still uses the field %s", d.rec.Number, j.rec.Key, field)
 			}
+		}
+	}
+	return ""
+}
+
+// lostField returns the first field that a spec gets from find but not from changed, or "".
+func (find SecretFinder) lostField(changed SecretFinder, spec *api.Spec) string {
+	uses, left := find.ResolveAll(spec, nil), changed.ResolveAll(spec, nil)
+	for _, name := range slices.Sorted(maps.Keys(uses)) {
+		if _, ok := left[name]; !ok {
+			return uses[name].Field
 		}
 	}
 	return ""

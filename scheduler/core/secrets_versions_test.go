@@ -139,3 +139,40 @@ func TestRollBack_FailuresDisplaceNoTarget(t *testing.T) {
 	w.requireRuns("one", 1)
 	require.LessOrEqual(t, len(w.service().deploys), specsKept+3)
 }
+
+// The instances that a deploy has not replaced yet, and its rollback, still need the secrets of the old spec.
+func TestSecret_IsInUseUntilTheDeployThatDropsItHasSucceeded(t *testing.T) {
+	w := newRotationWorld(t)
+	w.deploy(rotatedJob, "service", object{"command": "three"})
+	for _, request := range []string{"secret remove shop/db", "secret set shop/db user -password"} {
+		w.do(request)
+		require.NotNil(t, w.reply.Err, request)
+		require.ErrorContains(t, w.reply.Err, "deploy 2 of shop/prod/api still uses the field password")
+	}
+	for range versionsKept {
+		w.rotate()
+	}
+	require.NotNil(t, versionOf(w.core.findSecret("shop/db"), 1), "deploy 2 is pinned to it")
+	w.succeed()
+	w.must(RemoveSecret{Name: "shop/db"})
+}
+
+// A workflow keeps its old deploys, and with them those of its tasks. Only its unfinished runs still start these.
+func TestSecret_IsInUseUntilTheWorkflowRunsThatNeedItHaveEnded(t *testing.T) {
+	const workflow = "shop/prod/flow"
+	w := newBudgetWorld(t, 100)
+	w.do("secret set shop/db password")
+	deploy := func(load object) {
+		w.deploy(workflow, "workflow", object{"tasks": object{"extract": object{"command": "extract"}, "load": load}})
+	}
+	needs := []string{"extract"}
+	deploy(object{"command": "load", "needs": needs, "secrets": object{"DB": object{"from": "db#password"}}})
+	runs := w.start(workflow, 1)
+	deploy(object{"command": "load", "needs": needs})
+	w.request(RemoveSecret{Name: "shop/db"})
+	require.NotNil(t, w.reply.Err)
+	require.ErrorContains(t, w.reply.Err, "still uses the field password")
+	w.must(CancelRun{Job: workflow, Run: runs[0]})
+	w.do("wait 1s")
+	w.must(RemoveSecret{Name: "shop/db"})
+}

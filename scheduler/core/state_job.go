@@ -42,16 +42,18 @@ func (j *job) unblock() {
 	}
 }
 
-// refersTo reports whether the job still needs a deploy: as its current or stable one, or for a rollout, run or
-// workflow.
-func (j *job) refersTo(deploy uint32) bool {
+// refersTo reports whether the job or its workflow still needs a deploy.
+func (j *job) refersTo(deploy uint32) bool { return j.usesDeploy(deploy) || j.neededByWorkflow(deploy) }
+
+// usesDeploy reports whether a deploy is the job's current or stable one, or is needed for a rollout or run.
+func (j *job) usesDeploy(deploy uint32) bool {
 	if deploy == j.rec.Deploy || deploy == j.rec.Stable {
 		return true
 	}
 	if r := j.rollout; r != nil && (deploy == r.rec.Deploy || deploy == r.rec.Back || deploy == r.deploy.rec.From) {
 		return true
 	}
-	return j.runs.byDeploy[deploy] > 0 || j.accepted.byDeploy[deploy] > 0 || j.neededByWorkflow(deploy)
+	return j.runs.byDeploy[deploy] > 0 || j.accepted.byDeploy[deploy] > 0
 }
 
 func cmpString(a, b string) int {
