@@ -184,6 +184,9 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 	case vs.isNeeded(v, j):
 		return Result{}, conflict("%s needs volume %s: pause, scale down or remove the job first, or run "+
 			"`perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
+	case j.rollbackNeeds(v):
+		return Result{}, conflict("%s needs volume %s again if its deploy is rolled back: wait until the deploy has "+
+			"ended, or run `perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
 	case t != nil && t.rec.State == taskUnreachable:
 		return Result{}, conflict("task %s may still use volume %s, and is unreachable: run "+
 			"`perigee volume abandon %s` first", t.rec.Id, rec.Id, rec.Id)
@@ -221,6 +224,20 @@ func (vs *volumes) isNeeded(v *volume, j *job) bool {
 		return false
 	}
 	return v.goal.room > 0 || j.target().class.hasVolume(v.rec.Name)
+}
+
+// rollbackNeeds reports whether an unfinished deploy has removed the instance of a volume, which its rollback would
+// bring back. j may be nil.
+func (j *job) rollbackNeeds(v *volume) bool {
+	if j == nil || j.rec.Paused || !v.rec.IsAttached() {
+		return false
+	}
+	r := j.inProgress()
+	if r == nil || r.fallback() == nil {
+		return false
+	}
+	restoresInstance := r.rec.InstancesChanged && v.rec.Instance < r.rec.InstancesBefore
+	return restoresInstance && r.fallback().class.hasVolume(v.rec.Name)
 }
 
 // removalWarnings says what remains of a job that is removed.

@@ -92,6 +92,19 @@ func TestVolumes_ADeployWithoutRoomStopsNothing(t *testing.T) {
 	require.Equal(t, task, c.volumes()[0].Task)
 }
 
+func TestVolumes_StayUntilTheDeployThatScalesDownHasSucceeded(t *testing.T) {
+	c := withDatabase(t, 2)
+	remove := RemoveVolume{ID: c.volumes()[1].Id}
+	c.must(c.database(1, 20, dataVolume))
+	require.Contains(t, c.try(remove), "again if its deploy is rolled back")
+	c.run(60)
+	c.requireVolumes(firstInUse, secondInUse)
+
+	c.must(c.database(1, 2, dataVolume))
+	c.must(remove)
+	c.requireVolumes("0 data ready 10GiB 2.01 CPUs in use")
+}
+
 func TestVolumes_ADeployWithoutRoomLetsTheOldSpecReserve(t *testing.T) {
 	c := withDatabase(t, 2)
 	c.must(ScaleJob{Job: database, Instances: 1})
