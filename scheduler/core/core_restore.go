@@ -24,9 +24,13 @@ type Restoration struct {
 	MadeAt int64
 	// NewFramework forgets the framework id, and with it the tasks that Mesos runs.
 	NewFramework bool
-	// Copy means that the backup's tasks stay with another cluster. NewFramework implies it.
+	// Copy means that the backup is of a cluster with another name.
 	Copy bool
 }
+
+// LeavesVolumes reports whether the persistent volumes stay with the original cluster, which may be running on the same
+// agents with the same role.
+func (l Restoration) LeavesVolumes() bool { return l.Copy && l.NewFramework }
 
 // The new incarnation must not reuse numbers that the lost one may have used after the backup was made. IDs differ by
 // incarnation; plain counters skip more values than can have been used.
@@ -69,6 +73,12 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 		case *record.Task:
 			if m.State == taskPending {
 				tasks = append(tasks, m)
+			}
+		case *record.Volume:
+			if l.LeavesVolumes() && !m.IsLeaving() {
+				next := proto.CloneOf(m)
+				next.State = volumeLost // so that no task is launched on it, although it is offered
+				b.put(key, next)
 			}
 		case *record.Deploy:
 			deploys[key] = m
@@ -120,6 +130,9 @@ func (b *restoreWriter) putCluster() {
 	b.after.Secret = nil // the first leader sets another, for everything but the keys of earlier tasks
 	if b.restore.NewFramework {
 		b.after.FrameworkId = ""
+	}
+	if b.restore.LeavesVolumes() {
+		b.after.CreatedAt = b.restore.At // see clusterLabel
 	}
 	b.seq = b.before.SequenceThrough + sequenceGap
 	b.after.Restores = append(b.after.Restores,

@@ -97,9 +97,12 @@ func (c *restoredCluster) lead(e Elected) {
 
 func (c *restoredCluster) failOver() { c.lead(Elected{Scheduler: "s2"}) }
 
-// restoreBackup starts an incarnation whose IDs sort before those of the lost one.
-func (c *restoredCluster) restoreBackup(isCopy bool) {
-	writes, _, err := BeginIncarnation(maps.All(c.backup), Restoration{Incarnation: "aaaa", At: c.now, Copy: isCopy})
+func (c *restoredCluster) restoreBackup(isCopy bool) { c.restoreAs(Restoration{Copy: isCopy}) }
+
+// restoreAs starts an incarnation whose IDs sort before those of the lost one.
+func (c *restoredCluster) restoreAs(r Restoration) {
+	r.Incarnation, r.At = "aaaa", c.now
+	writes, _, err := BeginIncarnation(maps.All(c.backup), r)
 	require.NoError(c.t, err)
 	c.records, c.deployStates = maps.Clone(c.backup), map[deployID]record.DeployState{}
 	for _, w := range writes {

@@ -325,7 +325,7 @@ func (s *state) userOf(v *volume) *task {
 }
 
 // clusterLabel tells our reservations from those of another Perigee with the same role. Unlike the framework's ID and
-// the incarnation, it survives every restore.
+// the incarnation, it survives a restore, unless that leaves the volumes to the original cluster.
 func (s *state) clusterLabel() string { return base36(uint64(s.cluster.CreatedAt)) }
 
 func (s *state) touchBorrower(v *volume) {

@@ -82,3 +82,30 @@ func TestRestore_ACommandBeforeTheBackupPausesNothing(t *testing.T) {
 	require.Empty(t, c.volumes()[0].ExecFailure)
 	require.Len(t, c.ready(database), 1)
 }
+
+// A test cluster may share Mesos, and the role, with the cluster whose backup it has restored.
+func TestRestore_ATestClusterLeavesTheVolumesToTheOriginal(t *testing.T) {
+	c := newRestoredCluster(t)
+	c.must(c.database(2, 1, dataVolume))
+	c.must(PauseJob{Job: database})
+	c.backup = maps.Clone(c.records)
+	c.must(ScaleJob{Job: database, Instances: 3})
+	c.must(ResumeJob{Job: database})
+	c.must(PauseJob{Job: database})
+	c.launched, c.sent = nil, nil
+
+	c.restoreAs(Restoration{Copy: true, NewFramework: true})
+	c.must(ResumeJob{Job: database})
+	c.run(330)
+	require.Empty(t, c.launched)
+	require.Contains(t, c.pendingReason(), "is lost")
+	c.must(RemoveJob{Job: database})
+	for _, v := range c.volumes() {
+		c.must(RemoveVolume{ID: v.Id, Force: true})
+	}
+	require.Empty(t, c.sent)
+
+	c.must(c.database(1, 1, dataVolume))
+	require.Len(t, c.ready(database), 1)
+	require.Equal(t, []VolumeOperationKind{Reserve, Create}, c.sent)
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
 )
@@ -17,9 +18,13 @@ import (
 // maxNamed limits the runs or jobs that a warning names. Credentials and volumes each need action, so all are named.
 const maxNamed = 20
 
-func (r *restorer) warnOfLosses(now time.Time) {
+func (r *restorer) warnOfLosses(inc core.Restoration, now time.Time) {
 	later := r.laterState()
-	r.warnOfVolumes(later)
+	if inc.LeavesVolumes() {
+		r.warnOfLeftVolumes()
+	} else {
+		r.warnOfVolumes(later)
+	}
 	r.warnOfRuns(later)
 	r.warnOfStoppedRuns()
 	r.warnOfForgottenTeardowns(later)
@@ -37,6 +42,14 @@ func (r *restorer) laterState() *contents.State {
 		return nil
 	}
 	return r.existing
+}
+
+func (r *restorer) warnOfLeftVolumes() {
+	for range r.State.Records(record.PrefixVolume) {
+		r.warn("the persistent volumes stay with cluster %s, and are lost to this one: do not erase their data on the "+
+			"agents. To take them over, restore under the old name", r.Header.Cluster)
+		return
+	}
 }
 
 // warnOfVolumes names the instances for which nothing rules out an interrupted `volume exec`. If Mesos lists a task on

@@ -111,7 +111,7 @@ func TestLosses_OmitTheTasksThatMesosKnows(t *testing.T) {
 	t.Parallel()
 	warnings := func(view *MesosView) string {
 		r := restorer{Options: Options{State: newBusyWorld(t).State}, plan: &Plan{}, view: view}
-		r.warnOfLosses(backupTime)
+		r.warnOfLosses(core.Restoration{}, backupTime)
 		return strings.Join(r.plan.Warnings, "\n")
 	}
 	require.Contains(t, warnings(&MesosView{}), dbJob, "a new master has forgotten the ended tasks")
@@ -119,4 +119,17 @@ func TestLosses_OmitTheTasksThatMesosKnows(t *testing.T) {
 		Tasks: []MesosTask{{ID: "abcd-000002"}},
 		List:  core.Tasks{Tasks: []core.ListedTask{{ID: "abcd-000001", Volume: "v1"}}},
 	}), "shop/prod")
+}
+
+func TestRun_WarnsThatATestClusterGetsNoVolumes(t *testing.T) {
+	t.Parallel()
+	c, _, err := config.LoadServer("", nil, nil)
+	require.NoError(t, err)
+	c.Journal.URL = "file://" + filepath.Join(t.TempDir(), "journal")
+	o := Options{Config: c, Log: slog.New(slog.DiscardHandler), State: newBusyWorld(t).State,
+		AsCluster: true, NewFramework: true, Offline: true, DryRun: true}
+	o.Header.Cluster = "north"
+	plan, err := Run(t.Context(), o)
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(plan.Warnings, "\n"), "the persistent volumes stay with cluster north")
 }

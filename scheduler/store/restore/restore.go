@@ -137,7 +137,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 		r.warn("a cluster with another name does not get the keys of running tasks: their routing, uploads, identity " +
 			"and exec fail until they are replaced. To keep them working, restore under the old name")
 	}
-	r.warnOfLosses(time.Now())
+	r.warnOfLosses(inc, time.Now())
 	r.plan.Incarnation = inc.Incarnation
 	var err error
 	r.next, r.events, err = Begin(r.State, inc)
