@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -140,4 +141,19 @@ func (p *Placer) Holds() (n int) {
 		}
 	}
 	return n
+}
+
+// unclaimedQuota returns how many runs of a class its team's quota allows, after those that have already preempted.
+func (p *Placer) unclaimedQuota(cl *Class) int {
+	b := cl.Budget
+	if b == nil || cl.isPrepaid() || b.Limit == Unlimited {
+		return math.MaxInt
+	}
+	used := b.Reserved.Plus(b.Running).Plus(cl.heldQuota())
+	for _, c := range p.claims {
+		if c.class.Budget == b && !c.class.isPrepaid() && c.isActive() && !c.isHold() {
+			used = used.Plus(c.class.quotaNeed())
+		}
+	}
+	return b.Affords(used, cl.quotaNeed())
 }

@@ -62,5 +62,5 @@ func (p *Placer) Unclaimed(cl *Class, n int) int {
 			launchable--
 		}
 	}
-	return min(n-p.Claims(cl), launchable)
+	return min(n-p.Claims(cl), launchable, p.unclaimedQuota(cl))
 }

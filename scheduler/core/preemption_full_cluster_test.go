@@ -1,0 +1,72 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	productionBatch   = "shop/prod/etl"
+	productionService = "web/prod/site"
+)
+
+// fullCluster is a cluster whose agents each have four endless runs outside production, which take a while to stop.
+type fullCluster struct {
+	*cluster
+	grace int64 // ms
+}
+
+func newFullCluster(t *testing.T, racks, agentsPerRack int) *fullCluster {
+	t.Parallel()
+	c := &fullCluster{cluster: newCluster(t, racks*agentsPerRack/2), grace: 10_000}
+	for i, a := range c.agents {
+		a.rack = fmt.Sprint("r", i/agentsPerRack)
+	}
+	c.cfg.PreemptAfter, c.cfg.MaxPending, c.cfg.Production = minute, 10_000, []string{"prod"}
+	c.renewsOffers, c.intercept = true, c.handle
+	c.failOver()
+	c.startRuns(develFiller, 3.9, 4*len(c.agents))
+	c.pass(minute)
+	require.Zero(t, c.core.placer.Queued())
+	return c
+}
+
+func (c *fullCluster) handle(call Call) {
+	if _, isKill := call.(Kill); isKill {
+		c.later = append(c.later, laterEvent{c.now + c.grace, func() { c.react(call) }})
+		return
+	}
+	c.react(call)
+}
+
+func (c *fullCluster) failOver() {
+	c.load()
+	for _, a := range c.agents {
+		a.offer = ""
+	}
+	c.play(Elected{Scheduler: "s2", Incarnation: "efgh"}, Features{KnownFeatures()}, Connecting{})
+	c.play(Subscribed{FrameworkID: "f1", Master: "m1:5050"}, c.list())
+}
+
+func (c *fullCluster) startRuns(job string, cpus float64, n int, fields ...string) {
+	c.submit(c.put("batch", job, cpus, fields...))
+	c.submit(StartRuns{Job: job, Runs: make([]NewRun, n)})
+}
+
+// preempted returns how many tasks have been preempted so far.
+func (c *fullCluster) preempted() int { return strings.Count(c.out.String(), "task.preempted ") }
+
+func (c *fullCluster) launched(job string) int { return c.core.jobByKey[job].siblings.Len() }
+
+func TestPreempt_OnlyForRunsThatTheQuotaAllows(t *testing.T) {
+	c := newFullCluster(t, 2, 10)
+	c.do("quota shop production=7")
+	c.startRuns(productionBatch, 3, 50)
+	c.startRuns(productionBatch+"2", 3, 50)
+	c.pass(5 * minute)
+	require.Equal(t, 2, c.launched(productionBatch)+c.launched(productionBatch+"2"))
+	require.Equal(t, 2, c.preempted())
+}
