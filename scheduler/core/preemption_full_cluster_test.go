@@ -70,3 +70,28 @@ func TestPreempt_OnlyForRunsThatTheQuotaAllows(t *testing.T) {
 	require.Equal(t, 2, c.launched(productionBatch)+c.launched(productionBatch+"2"))
 	require.Equal(t, 2, c.preempted())
 }
+
+// finishRun lets the oldest task of a job succeed.
+func (c *fullCluster) finishRun(job string) {
+	for _, id := range sortedKeys(c.core.taskByID) {
+		if t := c.core.taskByID[id]; t.rec.Job == job && t.live() && t.launched() {
+			c.end(c.agent(t.rec.Agent), id, MesosFinished)
+			return
+		}
+	}
+	require.Fail(c.t, job+" has no launched task")
+}
+
+func TestPreempt_NotForARunThatFollowsAnotherWithinTheQuota(t *testing.T) {
+	c := newFullCluster(t, 2, 10)
+	c.do("quota shop production=7")
+	c.startRuns(productionBatch, 3, 50)
+	c.pass(5 * minute)
+	before := c.preempted()
+	for range 10 {
+		c.finishRun(productionBatch)
+		c.pass(minute)
+		require.Equal(t, 2, c.launched(productionBatch))
+	}
+	require.Equal(t, before, c.preempted())
+}

@@ -107,6 +107,10 @@ type agent struct {
 	batch      int    // 1 + index among the agents used in this pass, 0 if unused
 	nextPort   uint32 // where the search for ports starts
 
+	// vacatedBy has the classes of the production runs with a quota that have ended since its last offer.
+	vacatedBy []*Class
+	vacatedAt int64 // when the last of them ended, Unix ms
+
 	nonProduction int   // residents
 	minPriority   int32 // no resident has a lower one
 

@@ -44,6 +44,7 @@ func (p *Placer) AddOffers(list []Offer) {
 			a.since = p.now
 		}
 		a.offers = append(a.offers, o)
+		a.vacatedBy = nil
 		p.agentByOffer[o.ID] = a
 		p.recount(a)
 		p.markFresh(a)

@@ -145,15 +145,32 @@ func (p *Placer) Holds() (n int) {
 
 // unclaimedQuota returns how many runs of a class its team's quota allows, after those that have already preempted.
 func (p *Placer) unclaimedQuota(cl *Class) int {
-	b := cl.Budget
-	if b == nil || cl.isPrepaid() || b.Limit == Unlimited {
+	if !cl.isLimitedByQuota() {
 		return math.MaxInt
 	}
-	used := b.Reserved.Plus(b.Running).Plus(cl.heldQuota())
+	b := cl.Budget
+	used := b.Reserved.Plus(b.Running).Plus(cl.heldQuota()).Plus(p.quotaAwaitingOffers(cl))
 	for _, c := range p.claims {
 		if c.class.Budget == b && !c.class.isPrepaid() && c.isActive() && !c.isHold() {
 			used = used.Plus(c.class.quotaNeed())
 		}
 	}
 	return b.Affords(used, cl.quotaNeed())
+}
+
+// quotaAwaitingOffers returns the quota of ended runs that have left room for a class, which Mesos has yet to offer.
+// The next runs need not preempt to use it.
+func (p *Placer) quotaAwaitingOffers(cl *Class) (sum Charge) {
+	p.Visits += len(p.all)
+	for _, a := range p.all {
+		if p.now >= a.vacatedAt+offerWait || !cl.usable(a, a.unused()).covers(cl.need) {
+			continue
+		}
+		for _, ended := range a.vacatedBy {
+			if ended.Budget == cl.Budget {
+				sum = sum.Plus(ended.charge())
+			}
+		}
+	}
+	return sum
 }

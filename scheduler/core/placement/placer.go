@@ -395,6 +395,10 @@ func (p *Placer) Vacate(t Task) {
 	a := p.uncount(t)
 	cl.timings.observeEnd(t.Record(), p.now)
 	a.allocation.released += cl.need.Memory
+	if cl.Production && cl.isLimitedByQuota() {
+		a.vacatedBy = append(a.vacatedBy, cl)
+		a.vacatedAt = p.now
+	}
 	if cl.namesPorts() || (a.holders != nil && cl.ports > 0) {
 		a.releasePorts(t.Record())
 		p.markFresh(a) // Mesos may have offered the ports before the update

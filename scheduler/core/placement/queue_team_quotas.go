@@ -154,12 +154,17 @@ func (cl *Class) OverBudgetReason() string {
 	}
 }
 
+// isLimitedByQuota reports whether the tasks of a class may have to wait for their team's quota.
+func (cl *Class) isLimitedByQuota() bool {
+	return cl.Budget != nil && !cl.isPrepaid() && cl.Budget.Limit != Unlimited
+}
+
 // overBudget reports whether the next run of a class has to wait until its team uses less.
 func (cl *Class) overBudget() bool {
-	b := cl.Budget
-	if b == nil || cl.isPrepaid() || b.Limit == Unlimited {
+	if !cl.isLimitedByQuota() {
 		return false
 	}
+	b := cl.Budget
 	return b.Affords(b.Reserved.Plus(b.Running).Plus(cl.heldQuota()), cl.quotaNeed()) == 0
 }
 
