@@ -95,3 +95,18 @@ func TestPreempt_NotForARunThatFollowsAnotherWithinTheQuota(t *testing.T) {
 	}
 	require.Equal(t, before, c.preempted())
 }
+
+func TestPreempt_OnlyWhereThePlacementRulesAllowAllClaims(t *testing.T) {
+	for name, rule := range map[string]string{
+		"limit": `"limits":{"rack":1}`,
+		"share": `"min_share":{"rack = r5":"50%"}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newFullCluster(t, 6, 10)
+			c.submit(c.service(productionService, 3, `"instances":6`, rule))
+			c.pass(2 * minute)
+			require.Len(t, c.ready(productionService), 6)
+			require.Equal(t, 6, c.preempted())
+		})
+	}
+}

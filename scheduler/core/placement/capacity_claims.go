@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // claimTTL is how long capacity is claimed after a preemption, in ms.
@@ -173,4 +175,33 @@ func (p *Placer) quotaAwaitingOffers(cl *Class) (sum Charge) {
 		}
 	}
 	return sum
+}
+
+// assumeClaimsUsed prepares the limits and shares of a class as if its job had a task on each agent that it has
+// preempted on, until undo.
+func (p *Placer) assumeClaimsUsed(cl *Class) (undo func()) {
+	var claimed []*agent
+	for _, c := range p.claims {
+		if c.class.siblings == cl.siblings && c.isActive() && !c.isHold() {
+			claimed = append(claimed, c.agent)
+		}
+	}
+	count := func(n int) {
+		for _, a := range claimed {
+			cl.siblings.count(&record.Task{Host: a.host}, n)
+		}
+	}
+	count(1)
+	actual := cl.siblings.layout
+	if cl.IsRebalanced() && !cl.isReserved() {
+		p.Visits += cl.siblings.live / residentsPerVisit
+		cl.siblings.layout = p.newLayout(cl)
+		for _, a := range claimed {
+			cl.siblings.layout.add(p.agentLocation(a, cl), true, 1)
+		}
+	}
+	return func() {
+		count(-1)
+		cl.siblings.layout = actual
+	}
 }

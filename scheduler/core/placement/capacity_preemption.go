@@ -110,6 +110,7 @@ const residentsPerVisit = 4
 func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bool) *Preemption {
 	cl.priority = priority
 	p.prepareRules(cl)
+	defer p.assumeClaimsUsed(cl)()
 	candidates, ok := p.preemptionCandidates(cl, priority, len(p.all))
 	if !ok {
 		return nil
