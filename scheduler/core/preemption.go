@@ -38,7 +38,7 @@ func (pr *preemption) maybePreempt() {
 		retryAt = pr.next // for the lanes that are skipped
 	}
 	lane := -1
-	for first, n := range pr.placer.Lanes {
+	for first, n := range pr.placer.ProductionLanes {
 		if lane++; lane < skip {
 			continue
 		}

@@ -110,3 +110,21 @@ func TestPreempt_OnlyWhereThePlacementRulesAllowAllClaims(t *testing.T) {
 		})
 	}
 }
+
+func TestPreempt_ForTheHighestPriorityFirst(t *testing.T) {
+	c := newFullCluster(t, 2, 4)
+	c.startRuns(productionBatch, 3.9, 100)
+	c.pass(5000)
+	c.submit(c.service(productionService, 3.9, `"priority":100`))
+	c.pass(2 * minute)
+	require.Len(t, c.ready(productionService), 1)
+}
+
+func TestPreempt_ForTheSmallerJobFirst(t *testing.T) {
+	c := newFullCluster(t, 2, 4)
+	c.startRuns(productionBatch, 3.9, 100)
+	c.pass(5000)
+	c.submit(c.service(productionService, 3.9))
+	c.pass(2 * minute)
+	require.Len(t, c.ready(productionService), 1)
+}

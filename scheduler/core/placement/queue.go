@@ -1,7 +1,9 @@
 package placement
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -235,6 +237,27 @@ func (p *Placer) Lanes(yield func(first Task, n int) bool) {
 		if l.n == 0 {
 			continue
 		}
+		if t := l.head(); t != nil && !yield(t, l.n) {
+			return
+		}
+	}
+}
+
+// ProductionLanes is like Lanes, but yields only the lanes of production, in the order in which they take turns.
+func (p *Placer) ProductionLanes(yield func(first Task, n int) bool) {
+	var lanes []*lane
+	for _, l := range p.order {
+		if l.n > 0 && l.class.Production {
+			lanes = append(lanes, l)
+		}
+	}
+	slices.SortFunc(lanes, func(a, b *lane) int { // as precedes does, whose sizes are valid only during a pass
+		return cmp.Or(cmp.Compare(b.priority, a.priority),
+			boolDelta(a.pinned, b.pinned),
+			cmp.Compare(a.weighted(a.share.running), b.weighted(b.share.running)),
+			cmp.Compare(a.seq, b.seq))
+	})
+	for _, l := range lanes {
 		if t := l.head(); t != nil && !yield(t, l.n) {
 			return
 		}

@@ -176,11 +176,13 @@ func (cl *Class) spend(n int64) {
 }
 
 // load returns the number of running tasks of a lane, scaled by the weight of its team.
-func (l *lane) load() int64 {
+func (l *lane) load() int64 { return l.weighted(l.running) }
+
+func (l *lane) weighted(tasks int) int64 {
 	if b := l.class.Budget; b != nil && b.Weight != 100 {
-		return int64(l.running) * 100 * 100 / b.Weight
+		return int64(tasks) * 100 * 100 / b.Weight
 	}
-	return int64(l.running) * 100
+	return int64(tasks) * 100
 }
 
 // Affords returns how many times need fits into the limits on top of used; math.MaxInt without limits.
