@@ -128,3 +128,15 @@ func TestPreempt_ForTheSmallerJobFirst(t *testing.T) {
 	c.pass(2 * minute)
 	require.Len(t, c.ready(productionService), 1)
 }
+
+func TestPreempt_SparesProductionWhileOthersSuffice(t *testing.T) {
+	const runs = 4 * 39
+	c := newFullCluster(t, 1, 40)
+	c.startRuns(productionBatch, 3.9, runs, `"constraints":["host != a39"]`)
+	c.pass(10 * minute)
+	require.Equal(t, runs, c.launched(productionBatch))
+	c.submit(c.service("shop/prod/api", 3.9, `"priority":100`))
+	c.pass(minute + c.grace + 5000)
+	require.Len(t, c.ready("shop/prod/api"), 1)
+	require.Equal(t, runs, c.launched(productionBatch))
+}

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -96,6 +97,13 @@ type candidate struct {
 	agent      *agent
 	free       Charge
 	minVictims int // minimum number of tasks that have to end there
+	// needsProduction means that so few victims suffice only if some are in production.
+	needsProduction bool
+}
+
+// compare orders candidates, the most promising first.
+func (c candidate) compare(o candidate) int {
+	return cmp.Or(cmp.Compare(c.minVictims, o.minVictims), boolDelta(o.needsProduction, c.needsProduction))
 }
 
 // preemptTries is the number of agents that a search examines for the best set. By a rough estimate, the
@@ -194,13 +202,15 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 		if len(a.offers) == 0 {
 			free.Amounts = cl.usable(a, a.lastFree)
 		}
-		victims := 0
+		victims, needsProduction := 0, false
 		if room := free.Plus(Charge{Amounts: yielded}); !room.covers(cl.footprint()) {
 			if len(all) >= limit || a.nonProduction == 0 && a.minPriority >= priority {
 				continue
 			}
 			p.Visits += len(a.residents) / residentsPerVisit
 			victims = a.minVictims(cl, priority, room)
+			mayTakeProduction := victims > 0 && a.nonProduction < len(a.residents) && a.minPriority < priority
+			needsProduction = mayTakeProduction && a.minVictims(cl, math.MinInt32, room) != victims
 		}
 		if victims < 0 || cl.rulesReject(a) != fits {
 			continue
@@ -208,9 +218,9 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 		if len(a.offers) > 0 && a.cleared == nil && free.covers(cl.footprint()) {
 			return nil, false
 		}
-		all = append(all, candidate{a, free, victims + len(a.rivals())})
+		all = append(all, candidate{a, free, victims + len(a.rivals()), needsProduction})
 	}
-	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.minVictims, b.minVictims) })
+	slices.SortStableFunc(all, candidate.compare)
 	return all, true
 }
 
