@@ -56,12 +56,7 @@ func (pr *preemption) maybePreempt() {
 		if pr.placer.PinOf(t) != "" {
 			left -= pr.preemptForPinned(t, left)
 		} else if pr.placer.Wait(t) == "" && pr.placer.FitsNowhere(t.Class(), pr.now-since) {
-			for range pr.placer.Unclaimed(t.Class(), n) {
-				ended := pr.preemptFor(t, pr.chooseVictims(t))
-				if left -= ended; ended == 0 || left <= 0 || pr.placer.Visits >= limit {
-					break
-				}
-			}
+			left -= pr.preemptForLane(t, n, left, limit)
 		}
 		if left <= 0 {
 			break
@@ -121,6 +116,24 @@ func earliest(a, b int64) int64 {
 		return b
 	}
 	return min(a, b)
+}
+
+// preemptForLane preempts about limit tasks at most for a lane of n tasks, and returns their number. It also stops once
+// the placer has reached maxVisits.
+func (pr *preemption) preemptForLane(first *task, n, limit, maxVisits int) (ended int) {
+	for unclaimed := pr.placer.Unclaimed(first.Class(), n); unclaimed > 0; {
+		set := pr.chooseVictims(first)
+		if set == nil {
+			break
+		}
+		unclaimed -= set.Share(unclaimed)
+		victims := pr.preemptFor(first, set)
+		ended += victims
+		if victims == 0 || ended >= limit || pr.placer.Visits >= maxVisits {
+			break
+		}
+	}
+	return ended
 }
 
 // preemptForPinned preempts about limit tasks at most for the lane of a pinned task, and returns their number.

@@ -140,3 +140,12 @@ func TestPreempt_SparesProductionWhileOthersSuffice(t *testing.T) {
 	require.Len(t, c.ready("shop/prod/api"), 1)
 	require.Equal(t, runs, c.launched(productionBatch))
 }
+
+func TestPreempt_OneVictimMakesRoomForSeveralSmallRuns(t *testing.T) {
+	c := newFullCluster(t, 2, 10)
+	c.startRuns("ci/devel/tests", 0.5, 100, `"priority":1`) // these would take what is not claimed
+	c.startRuns(productionBatch, 0.5, 16)
+	c.pass(minute + c.grace + 5000)
+	require.Equal(t, 16, c.launched(productionBatch))
+	require.Equal(t, 2, c.preempted())
+}

@@ -16,7 +16,8 @@ const claimTTL = 3 * 60_000
 type claim struct {
 	agent    *agent
 	class    *Class
-	need     Amounts
+	tasks    int     // how many it is for
+	need     Amounts // of all these tasks
 	ports    int
 	priority int32
 	until    int64 // Unix ms
@@ -33,6 +34,18 @@ func (c *claim) isHold() bool   { return c.task != nil }
 
 func (c *claim) footprint() Charge { return Charge{Amounts: c.need, Ports: int64(c.ports)} }
 
+// resize changes the number of tasks that a claim is for. It ends with the last one.
+func (c *claim) resize(tasks int) {
+	switch {
+	case tasks == 0:
+		c.agent.claim = nil
+	case tasks != c.tasks:
+		c.tasks = tasks
+		c.need = c.class.need.Times(int64(tasks))
+		c.ports = c.class.ports * tasks
+	}
+}
+
 func (a *agent) isPreempted() bool { return a.claim != nil && !a.claim.isHold() }
 
 // describe tells the claimant about its claim.
@@ -46,6 +59,7 @@ func (c *claim) describe() string {
 // Claim keeps the capacity that a preemption frees for the class that it is for.
 func (p *Placer) Claim(set *Preemption) {
 	c := p.addClaim(p.agents[set.Agent], set.class, claimTTL)
+	c.resize(set.claimants)
 	if p.hasApart(c.class) {
 		p.repellingClaims = append(p.repellingClaims, c)
 	}
@@ -63,7 +77,7 @@ func (cl *Class) repellingClaim(a *agent) *claim {
 }
 
 func (p *Placer) addClaim(a *agent, cl *Class, ttl int64) *claim {
-	a.claim = &claim{agent: a, class: cl.origin(), need: cl.need, ports: cl.ports, priority: cl.priority,
+	a.claim = &claim{agent: a, class: cl.origin(), tasks: 1, need: cl.need, ports: cl.ports, priority: cl.priority,
 		until: p.now + ttl}
 	p.claims = append(p.claims, a.claim)
 	return a.claim
@@ -125,11 +139,11 @@ func (p *Placer) isReservedElsewhere(c *claim) bool {
 	return c.class.isReserved() && !c.isHold() && !slices.ContainsFunc(p.order, mayUseClaim)
 }
 
-// Claims returns on how many agents tasks were preempted for a class.
+// Claims returns how many tasks of a class have capacity claimed after a preemption.
 func (p *Placer) Claims(cl *Class) (n int) {
 	for _, c := range p.claims {
 		if c.class == cl && c.isActive() && !c.isHold() {
-			n++
+			n += c.tasks
 		}
 	}
 	return n
@@ -154,7 +168,7 @@ func (p *Placer) unclaimedQuota(cl *Class) int {
 	used := b.Reserved.Plus(b.Running).Plus(cl.heldQuota()).Plus(p.quotaAwaitingOffers(cl))
 	for _, c := range p.claims {
 		if c.class.Budget == b && !c.class.isPrepaid() && c.isActive() && !c.isHold() {
-			used = used.Plus(c.class.quotaNeed())
+			used = used.Plus(c.class.quotaNeed().Times(int64(c.tasks)))
 		}
 	}
 	return b.Affords(used, cl.quotaNeed())

@@ -26,6 +26,22 @@ type Preemption struct {
 
 	class     *Class
 	costliest *resident
+	room      Charge // on the agent, once the victims have ended
+	claimants int    // how many tasks of the class the room is for
+}
+
+// Share dedicates the freed capacity to as many of n queued tasks as fit, and returns their number. Instances of
+// services prefer separate hosts, and some rules count tasks, so these get one place on each agent.
+func (s *Preemption) Share(n int) int {
+	cl := s.class
+	countsTasks := cl.HasLimits() || cl.namesPorts() || cl.IsRebalanced() || len(cl.apart) > 0
+	if cl.isService || cl.isReserved() || countsTasks {
+		return s.claimants
+	}
+	for s.claimants < n && s.room.covers(cl.footprint().Times(int64(s.claimants+1))) {
+		s.claimants++
+	}
+	return s.claimants
 }
 
 // addResident and removeResident maintain the list of an agent's tasks.
@@ -143,8 +159,9 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 
 // preemption returns the cheapest way to make room for a class on an agent with some free amounts, or nil.
 func (a *agent) preemption(cl *Class, free Charge, mayEnd func(Task, []Task) bool) *Preemption {
-	set, yielded := &Preemption{Agent: a.id, Host: a.host, class: cl}, a.yieldedTo(cl)
+	set, yielded := &Preemption{Agent: a.id, Host: a.host, class: cl, claimants: 1}, a.yieldedTo(cl)
 	free.Amounts = free.Amounts.Plus(yielded).Minus(cl.headroomAfterYield(a))
+	set.room = free
 	for _, r := range a.rivals() {
 		if !mayEnd(r.task, set.Tasks) {
 			return nil
@@ -162,6 +179,7 @@ func (a *agent) preemption(cl *Class, free Charge, mayEnd func(Task, []Task) boo
 	}
 	for _, r := range victims {
 		set.add(r)
+		set.room = set.room.Plus(r.frees())
 	}
 	return set
 }

@@ -185,7 +185,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			p.assign(t, cl, a, executor, launch)
 		}
 		if a.claim != nil && a.claim.class == l.class && (cl.need != Amounts{} || a.claim.need == Amounts{}) {
-			a.claim = nil
+			a.claim.resize(a.claim.tasks - 1)
 		}
 		if len(cl.siblings.kept) > 0 {
 			cl.useKept(a, t.Record().Instance, !reserves)

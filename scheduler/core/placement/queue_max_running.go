@@ -59,7 +59,7 @@ func (p *Placer) Unclaimed(cl *Class, n int) int {
 	}
 	for _, c := range p.claims {
 		if c.class.siblings == cl.siblings && c.isActive() && !c.isHold() {
-			launchable--
+			launchable -= c.tasks
 		}
 	}
 	return min(n-p.Claims(cl), launchable, p.unclaimedQuota(cl))
