@@ -149,3 +149,11 @@ func TestPreempt_OneVictimMakesRoomForSeveralSmallRuns(t *testing.T) {
 	require.Equal(t, 16, c.launched(productionBatch))
 	require.Equal(t, 2, c.preempted())
 }
+
+func TestPreempt_KeepsAServiceSpread(t *testing.T) {
+	c := newFullCluster(t, 6, 10)
+	c.submit(c.service(productionService, 3, `"instances":6,"spread":"rack"`))
+	c.pass(10 * minute)
+	require.Equal(t, "1/1/1/1/1/1", c.racks(productionService))
+	require.Equal(t, 6, c.preempted())
+}

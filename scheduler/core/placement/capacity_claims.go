@@ -191,8 +191,8 @@ func (p *Placer) quotaAwaitingOffers(cl *Class) (sum Charge) {
 	return sum
 }
 
-// assumeClaimsUsed prepares the limits and shares of a class as if its job had a task on each agent that it has
-// preempted on, until undo.
+// assumeClaimsUsed prepares the limits, shares and spread of a class as if its job had a task on each agent that it
+// has preempted on, until undo.
 func (p *Placer) assumeClaimsUsed(cl *Class) (undo func()) {
 	var claimed []*agent
 	for _, c := range p.claims {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 // A production task that fits nowhere may preempt tasks outside production, and lower-priority tasks of its own team.
@@ -26,6 +28,7 @@ type Preemption struct {
 
 	class     *Class
 	costliest *resident
+	crowding  crowding
 	room      Charge // on the agent, once the victims have ended
 	claimants int    // how many tasks of the class the room is for
 }
@@ -115,11 +118,34 @@ type candidate struct {
 	minVictims int // minimum number of tasks that have to end there
 	// needsProduction means that so few victims suffice only if some are in production.
 	needsProduction bool
+	crowding        crowding
+}
+
+// crowding counts a job's tasks in each domain of its spread that contains an agent, the largest domain first.
+type crowding [api.MaxSpread]int
+
+func (c crowding) compare(o crowding) int { return slices.Compare(c[:], o[:]) }
+
+// crowdingOn returns the crowding of an agent, during assumeClaimsUsed. Reservations have a rule for their spread.
+func (p *Placer) crowdingOn(a *agent, cl *Class) (c crowding) {
+	if len(cl.spread) == 0 || cl.isReserved() {
+		return c
+	}
+	l, loc := cl.siblings.layout, p.agentLocation(a, cl)
+	for i := range cl.levels {
+		c[i] = int(l.staying[loc.domains[i]])
+	}
+	if cl.spreadsHosts {
+		c[len(cl.levels)] = l.hosts.staying[a.host]
+	}
+	return c
 }
 
 // compare orders candidates, the most promising first.
 func (c candidate) compare(o candidate) int {
-	return cmp.Or(cmp.Compare(c.minVictims, o.minVictims), boolDelta(o.needsProduction, c.needsProduction))
+	return cmp.Or(cmp.Compare(c.minVictims, o.minVictims),
+		boolDelta(o.needsProduction, c.needsProduction),
+		c.crowding.compare(o.crowding))
 }
 
 // preemptTries is the number of agents that a search examines for the best set. By a rough estimate, the
@@ -139,13 +165,22 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 	if !ok {
 		return nil
 	}
+	for i := range candidates {
+		candidates[i].crowding = p.crowdingOn(candidates[i].agent, cl)
+	}
+	slices.SortStableFunc(candidates, candidate.compare)
 	var best *Preemption
 	for i := range min(len(candidates), preemptTries) {
 		x := candidates[(i+p.preemptOffset)%len(candidates)]
 		if best != nil && x.minVictims > len(best.Tasks) {
 			break
 		}
-		if set := x.agent.preemption(cl, x.free, mayEnd); set != nil && (best == nil || set.isCheaper(best)) {
+		set := x.agent.preemption(cl, x.free, mayEnd)
+		if set == nil {
+			continue
+		}
+		set.crowding = x.crowding
+		if best == nil || set.isCheaper(best) {
 			best = set
 		}
 	}
@@ -192,8 +227,12 @@ func (s *Preemption) add(victim *resident) {
 }
 
 func (s *Preemption) isCheaper(other *Preemption) bool {
-	n := len(s.Tasks)
-	return n < len(other.Tasks) || n == len(other.Tasks) && n > 0 && s.costliest.compareCost(other.costliest) < 0
+	if n := len(s.Tasks); n != len(other.Tasks) || n == 0 {
+		return n < len(other.Tasks)
+	}
+	return cmp.Or(boolDelta(other.costliest.class.Production, s.costliest.class.Production),
+		s.crowding.compare(other.crowding),
+		s.costliest.compareCost(other.costliest)) < 0
 }
 
 // MayPreempt reports whether preemption could free enough capacity for a class on any agent.
@@ -202,8 +241,8 @@ func (p *Placer) MayPreempt(cl *Class, priority int32) bool {
 	return len(all) > 0
 }
 
-// preemptionCandidates returns about limit agents where enough tasks may end, starting with those that need the
-// fewest. ok is false if the class only waits for its turn.
+// preemptionCandidates returns about limit agents where enough tasks may end. ok is false if the class only waits for
+// its turn.
 func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all []candidate, ok bool) {
 	p.Visits += len(p.all)
 	for _, a := range p.all {
@@ -236,9 +275,9 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 		if len(a.offers) > 0 && a.cleared == nil && free.covers(cl.footprint()) {
 			return nil, false
 		}
-		all = append(all, candidate{a, free, victims + len(a.rivals()), needsProduction})
+		all = append(all, candidate{agent: a, free: free, minVictims: victims + len(a.rivals()),
+			needsProduction: needsProduction})
 	}
-	slices.SortStableFunc(all, candidate.compare)
 	return all, true
 }
 
