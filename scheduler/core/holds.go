@@ -71,6 +71,7 @@ func (h *holds) holdHosts(template *record.Hold, hosts []string) {
 		m.rec.Host, m.rec.Agent = host, h.placer.AgentOn(host)
 		if template.Waits && before.Drain && !before.Waits {
 			m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
+			h.setDeadlines(m, template)
 		}
 		repeated := isRepeatedHold(template, before)
 		if repeated {
