@@ -243,6 +243,7 @@ func (h *holds) handleTimer() {
 	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
 		m := h.byHost[host]
 		if end := h.expiryOf(m.rec); end != 0 && end <= h.now {
+			h.exemptHost(m.rec.Area, host) // the hold of an area that is drained in batches outlasts it
 			h.end(m, "the time limit of its freeze or drain has passed")
 			continue
 		}
