@@ -67,8 +67,13 @@ func (h *holds) holdHosts(template *record.Hold, hosts []string) {
 			h.byHost[host] = m
 		}
 		before := h.edit(m)
-		m.rec = proto.CloneOf(template)
-		m.rec.Host, m.rec.Agent = host, h.placer.AgentOn(host)
+		requested := proto.CloneOf(template)
+		requested.Host, requested.Agent = host, h.placer.AgentOn(host)
+		if requested.List == "" && occupiesBatch(before) { // the next machine must not take its place yet
+			requested.List, requested.Batch = before.List, before.Batch
+			h.exemptHost(before.Area, host) // it has had its turn
+		}
+		m.rec = requested
 		if template.Waits && before.Drain && !before.Waits {
 			m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
 			h.setDeadlines(m, template)

@@ -84,7 +84,7 @@ func (h *holds) endArea(a *areaHold) {
 	a.gone = true
 }
 
-// exemptHost exempts a machine that was activated, by a user or by a time limit, from the hold of its area.
+// exemptHost keeps the hold of an area from applying to one of its machines again.
 func (h *holds) exemptHost(area, host string) {
 	if a := h.areas[area]; a != nil {
 		rec := h.editArea(a)

@@ -127,15 +127,22 @@ func (h *holds) stageOf(m *hostHold, isEvicted bool) placement.DrainStage {
 	return placement.Evacuated
 }
 
-// advanceBatches starts the next machines of batched holds. A machine counts toward its batch until it is active again
-// and its evicted instances have recovered or, if it is being decommissioned, until it has no tasks.
+// occupiesBatch reports whether a held machine counts toward a batch. It does from its turn until it is active again
+// or, if it is being decommissioned, until it has no tasks.
+func occupiesBatch(rec *record.Hold) bool {
+	isRetired := rec.Decommission && rec.DrainedAt != 0
+	return rec.List != "" && !rec.Waits && !isRetired
+}
+
+// advanceBatches starts the next machines of batched holds. A machine that is active again still counts toward its
+// batch until its evicted instances have recovered.
 func (h *holds) advanceBatches() {
 	inProgress, waiting := map[string]uint32{}, []string(nil)
 	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
 		switch rec := h.byHost[host].rec; {
 		case rec.Waits:
 			waiting = append(waiting, host)
-		case rec.List != "" && !(rec.Decommission && rec.DrainedAt != 0):
+		case occupiesBatch(rec):
 			inProgress[rec.List]++
 		}
 	}

@@ -51,3 +51,26 @@ func TestDrain_ItsDeadlineLimitsHooks(t *testing.T) {
 		})
 	}
 }
+
+func TestDrain_AFrozenMachineKeepsItsPlaceInItsBatch(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(HoldAgents{Areas: []string{"rack=r1"}, Drain: true, Batch: 1})
+	c.must(HoldAgents{Hosts: []string{"a0"}, Reason: "the new kernel is slow"})
+	c.failOver()
+	c.run(5)
+	require.False(t, c.core.placer.IsDraining("a1"))
+
+	c.must(ReleaseAgents{Hosts: []string{"a0"}})
+	require.True(t, c.core.placer.IsDraining("a1"))
+	require.NotContains(t, c.core.holds.byHost, "a0", "it has had its turn")
+}
+
+func TestDrain_ADecommissionedMachineKeepsItsPlaceInItsBatchUntilItIsEmpty(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1, onFirst))
+	c.must(HoldAgents{Hosts: []string{"a0", "a1"}, Drain: true, Batch: 1})
+	c.must(HoldAgents{Hosts: []string{"a0"}, Decommission: true, DrainTimeout: minute})
+	require.False(t, c.core.placer.IsDraining("a1"))
+	c.run(60)
+	require.True(t, c.core.placer.IsDraining("a1"))
+}
