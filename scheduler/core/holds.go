@@ -89,6 +89,9 @@ func (h *holds) holdHosts(template *record.Hold, hosts []string) {
 			fresh = append(fresh, host)
 		}
 		h.apply(m)
+		if before.Drain && !requested.Drain {
+			h.abandonDrain(m)
+		}
 	}
 	switch {
 	case template.Waits:

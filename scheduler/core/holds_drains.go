@@ -63,6 +63,13 @@ func (h *holds) cancelMoves(m *hostHold) {
 	}
 }
 
+// abandonDrain lets the tasks of a machine stay, and its evicted instances start, although it is still held.
+func (h *holds) abandonDrain(m *hostHold) {
+	h.cancelMoves(m)
+	m.remaining, h.endedAt = nil, h.now
+	h.placer.Recheck(h.placer.AgentOn(m.rec.Host))
+}
+
 // drain continues a drain, and records when no tasks are left.
 func (h *holds) drain(m *hostHold) {
 	rec := m.rec

@@ -74,3 +74,14 @@ func TestDrain_ADecommissionedMachineKeepsItsPlaceInItsBatchUntilItIsEmpty(t *te
 	c.run(60)
 	require.True(t, c.core.placer.IsDraining("a1"))
 }
+
+func TestFreeze_CancelsTheMovesOfADrain(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1))
+	first := c.ready(frontend)[0]
+	c.must(HoldAgents{Hosts: []string{"a0", "a1"}, Drain: true})
+	c.must(HoldAgents{Hosts: []string{first.Host}})
+	other := map[string]string{"a0": "a1", "a1": "a0"}[first.Host]
+	c.must(ReleaseAgents{Hosts: []string{other}})
+	require.Equal(t, first.Id, c.ready(frontend)[0].Id)
+}
