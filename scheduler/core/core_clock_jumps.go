@@ -78,6 +78,9 @@ func (h *holds) shiftExpiries(offset func(createdAt int64) int64) {
 	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
 		m := h.byHost[host]
 		shift(m.rec, func() *record.Hold { return h.edit(m) })
+		if m.rec.Suspended != nil {
+			shift(m.rec.Suspended, func() *record.Hold { return h.edit(m).Suspended })
+		}
 	}
 	for _, area := range slices.Sorted(maps.Keys(h.areas)) {
 		a := h.areas[area]

@@ -24,7 +24,7 @@ var knownFeatures = []string{featureHolds, featureStops, featureQuotas, admit.Fe
 	featureSharedParameters, featureAcceptedRuns, featureKeptItems, admit.FeatureContainers, admit.FeatureLongRepeats,
 	admit.FeatureMaxRunning, admit.FeaturePerAgent, featureOneOffs, featurePortQuotas, admit.FeatureProcessSettings,
 	admit.FeatureRunResources, admit.FeatureNamedNetworks, admit.FeatureAutoscale, FeatureListing,
-	admit.FeaturePrivatePorts, admit.FeatureIgnoreSidecars, admit.FeatureTeardowns}
+	admit.FeaturePrivatePorts, admit.FeatureIgnoreSidecars, admit.FeatureTeardowns, featureSuspendedHolds}
 
 // FeatureListing means that a scheduler understands running tasks that Mesos has as TASK_STARTING.
 const FeatureListing = "listing"

@@ -15,6 +15,9 @@ import (
 // featureHolds means that a scheduler respects holds.
 const featureHolds = "holds"
 
+// featureSuspendedHolds means that a scheduler restores Hold.suspended after a maintenance.
+const featureSuspendedHolds = "suspended-holds"
+
 // decommissionedTTL is how long the hold of a decommissioned machine outlasts the machine, in ms. Until then its agent
 // could return with the same ID.
 const decommissionedTTL = 7 * 24 * 3600_000
@@ -72,6 +75,10 @@ func (h *holds) holdHosts(template *record.Hold, hosts []string) {
 		if requested.List == "" && occupiesBatch(before) { // the next machine must not take its place yet
 			requested.List, requested.Batch = before.List, before.Batch
 			h.exemptHost(before.Area, host) // it has had its turn
+		}
+		if before.Planned && !requested.Drain && h.hasFeature(featureSuspendedHolds) {
+			suspendFreeze(before, requested)
+			continue
 		}
 		m.rec = requested
 		if template.Waits && before.Drain && !before.Waits {
@@ -202,10 +209,10 @@ func HoldReason(rec *record.Hold) string {
 	return reason
 }
 
-// release allows new tasks on machines again.
+// release ends the holds that users have requested. A drain for a maintenance continues.
 func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
 	for _, host := range op.Hosts {
-		if m := h.byHost[host]; m != nil && m.rec.Planned {
+		if m := h.byHost[host]; m != nil && m.rec.Planned && m.rec.Suspended == nil {
 			return Result{}, conflict("%s is %s: take it out of Mesos's maintenance schedule", host, HoldReason(m.rec))
 		}
 	}
@@ -214,9 +221,15 @@ func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
 		hosts = append(hosts, h.releaseArea(area)...)
 	}
 	for _, host := range hosts {
-		if m := h.byHost[host]; m != nil {
-			n++
-			h.exemptHost(m.rec.Area, host)
+		m := h.byHost[host]
+		if m == nil || UserHold(m.rec) == nil {
+			continue
+		}
+		n++
+		h.exemptHost(UserHold(m.rec).Area, host)
+		if m.rec.Planned {
+			h.edit(m).Suspended = nil
+		} else {
 			h.end(m, "")
 		}
 	}
@@ -227,9 +240,16 @@ func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
 	return Result{Changed: n > 0 || len(op.Areas) > 0, Count: n}, nil
 }
 
-// end forgets a hold, so that the machine gets new tasks.
+// end forgets a hold, so that the machine gets new tasks, unless it has suspended another hold.
 func (h *holds) end(m *hostHold, reason string) {
 	rec := m.rec
+	if rec.Planned {
+		h.armHoldTimer(h.now) // a batch may advance
+	}
+	if s := rec.Suspended; s != nil && (s.Until == 0 || h.now < s.Until) {
+		h.restoreSuspended(m)
+		return
+	}
 	delete(h.byHost, rec.Host)
 	h.edit(m)
 	m.gone, h.endedAt = true, h.now

@@ -70,7 +70,7 @@ func (h *holds) releaseArea(area string) (hosts []string) {
 	}
 	h.endArea(a)
 	for host, m := range h.byHost {
-		if m.rec.Area == area {
+		if UserHold(m.rec).GetArea() == area {
 			hosts = append(hosts, host)
 		}
 	}

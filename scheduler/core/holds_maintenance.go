@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -33,17 +35,22 @@ func (h *holds) handleAgentList() {
 	h.pruneGoneHosts()
 }
 
-// applyMaintenance drains a machine before its maintenance.
+// applyMaintenance drains a machine before its maintenance. That suspends a user's hold under which tasks would stay.
 func (h *holds) applyMaintenance(host string, w placement.Window) {
 	m := h.byHost[host]
+	tasksStay := m != nil && (!m.rec.Drain || m.rec.Waits)
+	suspends := tasksStay && h.hasFeature(featureSuspendedHolds)
 	switch soon := w.From != 0 && w.From-maintenanceLeadTime <= h.wall() && (w.Until == 0 || h.wall() < w.Until); {
 	case m != nil && m.rec.Planned && !soon:
 		h.end(m, "its maintenance is over, or was postponed")
-	case m == nil && soon && h.hasFeature(featureHolds):
-		h.holdHosts(&record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
+	case (m == nil || suspends) && soon && h.hasFeature(featureHolds):
+		planned := &record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
 			Deadline: max(w.From+h.behind, h.now+minDrainTime),
-			Reason:   maintenanceReason(w)},
-			[]string{host})
+			Reason:   maintenanceReason(w)}
+		if suspends {
+			planned.Suspended = m.rec
+		}
+		h.holdHosts(planned, []string{host})
 	case m != nil && m.rec.Planned && (m.rec.Reason != maintenanceReason(w) || m.rec.Until != w.Until):
 		h.followMaintenance(m, w)
 	}
@@ -57,6 +64,33 @@ func (h *holds) followMaintenance(m *hostHold, w placement.Window) {
 	rec.Until = w.Until
 	rec.Reason = maintenanceReason(w)
 	h.apply(m)
+}
+
+// UserHold returns the hold that a user has requested for a machine, or nil. It is the machine's hold, which may be
+// nil, or the one that a drain for a maintenance has suspended.
+func UserHold(rec *record.Hold) *record.Hold {
+	if rec.GetPlanned() {
+		return rec.Suspended
+	}
+	return rec
+}
+
+// suspendFreeze makes a freeze apply after the drain for a maintenance, which it must not end.
+func suspendFreeze(planned, freeze *record.Hold) {
+	if before := planned.Suspended; before != nil && isRepeatedHold(freeze, before) {
+		inheritHold(freeze, before)
+	}
+	planned.Suspended = freeze
+}
+
+// restoreSuspended replaces the drain for a maintenance with the hold that it has suspended.
+func (h *holds) restoreSuspended(m *hostHold) {
+	m.rec = proto.CloneOf(h.edit(m).Suspended)
+	h.apply(m)
+	h.abandonDrain(m)
+	if !m.rec.Waits {
+		h.start([]string{m.rec.Host})
+	}
 }
 
 func maintenanceReason(w placement.Window) string {

@@ -77,9 +77,9 @@ func (s agentHandlers) activateAgents(
 	ctx context.Context, _ *struct{}, in *api.AgentsRequest,
 ) (*opResponse[api.AgentsChanged], error) {
 	selected, err := s.selectAgents(ctx, in, func(v *engine.View, a *placement.Status, area string) bool {
-		hold := v.Hold(a.Host)
+		hold := core.UserHold(v.Hold(a.Host))
 		// Else it was held individually.
-		return hold != nil && !hold.Planned && (hold.Area == area || v.AreaHold(area) == nil)
+		return hold != nil && (hold.Area == area || v.AreaHold(area) == nil)
 	})
 	if err != nil {
 		return nil, err

@@ -262,9 +262,10 @@ type Hold struct {
 	Planned      bool   `protobuf:"varint,15,opt,name=planned,proto3" json:"planned,omitempty"` // follows from maintenance planned in Mesos
 	// When the machine lost its agent, if the hold is to be deleted after that; 0 while it has one.
 	GoneAt        int64  `protobuf:"varint,16,opt,name=gone_at,proto3" json:"gone_at,omitempty"`
-	Patience      int64  `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"` // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
-	Lasts         int64  `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`       // time from its turn to its end, in ms; 0 if until is set or it never ends
-	Awaits        string `protobuf:"bytes,19,opt,name=awaits,proto3" json:"awaits,omitempty"`      // a job whose instances that cannot move keep the drain from beginning or ending
+	Patience      int64  `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"`  // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
+	Lasts         int64  `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`        // time from its turn to its end, in ms; 0 if until is set or it never ends
+	Awaits        string `protobuf:"bytes,19,opt,name=awaits,proto3" json:"awaits,omitempty"`       // a job whose instances that cannot move keep the drain from beginning or ending
+	Suspended     *Hold  `protobuf:"bytes,20,opt,name=suspended,proto3" json:"suspended,omitempty"` // if planned: a user's hold, which applies again after the maintenance
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +433,13 @@ func (x *Hold) GetAwaits() string {
 	return ""
 }
 
+func (x *Hold) GetSuspended() *Hold {
+	if x != nil {
+		return x.Suspended
+	}
+	return nil
+}
+
 // AreaHold holds every machine in an area, including those that join later: key
 // "areahold/ATTRIBUTE=VALUE".
 type AreaHold struct {
@@ -517,7 +525,7 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\tSuspicion\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1a\n" +
-	"\bevidence\x18\x03 \x01(\tR\bevidence\"\xc6\x03\n" +
+	"\bevidence\x18\x03 \x01(\tR\bevidence\"\xfd\x03\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
 	"\x05agent\x18\t \x01(\tR\x05agent\x12\x14\n" +
@@ -540,7 +548,8 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\agone_at\x18\x10 \x01(\x03R\agone_at\x12\x1a\n" +
 	"\bpatience\x18\x11 \x01(\x03R\bpatience\x12\x14\n" +
 	"\x05lasts\x18\x12 \x01(\x03R\x05lasts\x12\x16\n" +
-	"\x06awaits\x18\x13 \x01(\tR\x06awaits\"c\n" +
+	"\x06awaits\x18\x13 \x01(\tR\x06awaits\x125\n" +
+	"\tsuspended\x18\x14 \x01(\v2\x17.perigee.record.v1.HoldR\tsuspended\"c\n" +
 	"\bAreaHold\x12\x12\n" +
 	"\x04area\x18\x01 \x01(\tR\x04area\x12+\n" +
 	"\x04hold\x18\x02 \x01(\v2\x17.perigee.record.v1.HoldR\x04hold\x12\x16\n" +
@@ -575,12 +584,13 @@ var file_scheduler_record_agent_proto_goTypes = []any{
 var file_scheduler_record_agent_proto_depIdxs = []int32{
 	0, // 0: perigee.record.v1.Agent.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
 	2, // 1: perigee.record.v1.Agent.suspicion:type_name -> perigee.record.v1.Suspicion
-	3, // 2: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	3, // 2: perigee.record.v1.Hold.suspended:type_name -> perigee.record.v1.Hold
+	3, // 3: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_agent_proto_init() }

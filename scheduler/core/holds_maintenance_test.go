@@ -1,0 +1,62 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+)
+
+// scheduleMaintenance announces a window of an hour for an agent, which begins after a delay in ms.
+func (c *storageCluster) scheduleMaintenance(agent string, delay int64) {
+	c.maintenance[c.agent(agent)] = placement.Window{From: c.now + delay, Until: c.now + delay + 60*minute}
+	c.run(1)
+}
+
+func TestMaintenance_StopsAndRestartsADatabaseOnAFrozenMachine(t *testing.T) {
+	c := withDatabase(t, 1)
+	v := c.volumes()[0]
+	c.must(HoldAgents{Hosts: []string{v.Host}, Reason: "bad disk"})
+	c.scheduleMaintenance(v.Agent, 6*minute)
+	c.run(6 * 60)
+	require.Empty(t, c.ready(database))
+
+	clear(c.maintenance)
+	c.run(30)
+	require.Len(t, c.ready(database), 1)
+	require.Equal(t, "frozen by ann: bad disk", c.core.placer.HoldReason(v.Host))
+}
+
+func TestMaintenance_ActivationEndsOnlyTheSuspendedHold(t *testing.T) {
+	c := parallelCluster(t, 1)
+	hosts := []string{"a0"}
+	c.must(HoldAgents{Hosts: hosts})
+	c.scheduleMaintenance("a0", 30*minute)
+	drain := c.core.holds.byHost["a0"].rec
+	require.True(t, drain.Planned)
+	c.must(ReleaseAgents{Hosts: hosts})
+	require.Equal(t, drain.At, c.core.holds.byHost["a0"].rec.At)
+	require.Contains(t, c.try(ReleaseAgents{Hosts: hosts}), "take it out of Mesos's maintenance schedule")
+
+	clear(c.maintenance)
+	c.run(1)
+	require.Empty(t, c.core.holds.byHost)
+}
+
+// An older scheduler would activate the machine after its maintenance.
+func TestMaintenance_SuspendsNoHoldBesideAnOlderScheduler(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.play(Features{[]string{featureHolds}})
+	c.must(HoldAgents{Hosts: []string{"a0"}})
+	c.scheduleMaintenance("a0", 30*minute)
+	c.scheduleMaintenance("a1", 30*minute)
+	c.must(HoldAgents{Hosts: []string{"a1"}})
+	for _, host := range []string{"a0", "a1"} {
+		require.Equal(t, "frozen by ann", c.core.placer.HoldReason(host))
+	}
+
+	c.play(Features{KnownFeatures()})
+	c.run(1)
+	require.True(t, c.core.placer.IsDraining("a0"))
+}
