@@ -30,7 +30,9 @@ func (h *holds) handleAgentList() {
 	agents := h.placer.Agents()
 	h.holdNewcomers(agents)
 	for i := range agents {
-		h.applyMaintenance(agents[i].Host, agents[i].Maintenance)
+		if a := &agents[i]; h.placer.IsListed(a.ID) { // the window of any other is unknown, or outdated
+			h.applyMaintenance(a.Host, a.Maintenance)
+		}
 	}
 	h.pruneGoneHosts()
 }

@@ -60,3 +60,13 @@ func TestMaintenance_SuspendsNoHoldBesideAnOlderScheduler(t *testing.T) {
 	c.run(1)
 	require.True(t, c.core.placer.IsDraining("a0"))
 }
+
+func TestMaintenance_ContinuesWhileTheMasterDoesNotListTheAgent(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1, onFirst))
+	c.scheduleMaintenance("a0", 30*minute)
+	c.agent("a0").up = false
+	c.failOver()
+	c.run(5)
+	require.True(t, c.core.placer.IsDraining("a0"))
+}
