@@ -234,7 +234,7 @@ func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
 		}
 	}
 	if n > 0 {
-		h.services.rebalanceAll() // capacity is available again
+		h.reopenMachines()
 	}
 	h.advanceBatches()
 	return Result{Changed: n > 0 || len(op.Areas) > 0, Count: n}, nil
@@ -261,6 +261,14 @@ func (h *holds) end(m *hostHold, reason string) {
 	h.cancelMoves(m)
 }
 
+// reopenMachines uses the capacity of machines whose holds have ended, unless the hold of an area now applies to them.
+func (h *holds) reopenMachines() {
+	if len(h.areas) > 0 {
+		h.holdNewcomers(h.placer.Agents())
+	}
+	h.services.rebalanceAll()
+}
+
 // handleTimer ends the holds that have expired, and continues drains.
 func (h *holds) handleTimer() {
 	if h.holdsDue == 0 || h.now < h.holdsDue {
@@ -279,7 +287,7 @@ func (h *holds) handleTimer() {
 		h.drain(m)
 	}
 	if len(h.byHost) < held {
-		h.services.rebalanceAll()
+		h.reopenMachines()
 	}
 	h.advanceBatches()
 }

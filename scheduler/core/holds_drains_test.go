@@ -85,3 +85,15 @@ func TestFreeze_CancelsTheMovesOfADrain(t *testing.T) {
 	c.must(ReleaseAgents{Hosts: []string{other}})
 	require.Equal(t, first.Id, c.ready(frontend)[0].Id)
 }
+
+func TestFreeze_OfARackAppliesAsSoonAsTheDrainOfAMachineEnds(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(HoldAgents{Areas: []string{"rack=r1"}})
+	c.must(c.service(frontend, 1))
+	c.must(HoldAgents{Hosts: []string{"a0"}, Drain: true})
+	c.must(HoldAgents{Hosts: []string{"a1"}, Drain: true, Until: c.now + minute})
+	c.submit(ReleaseAgents{Hosts: []string{"a0"}})
+	c.pass(2 * minute) // without a list of agents
+	require.Empty(t, c.agent("a0").tasks)
+	require.Empty(t, c.agent("a1").tasks)
+}
