@@ -40,7 +40,7 @@ const maxBatch = 100_000
 func (s agentHandlers) holdAgents(
 	ctx context.Context, in *api.AgentsRequest, state api.HoldState,
 ) (*opResponse[api.AgentsChanged], error) {
-	selected, err := s.selectAgents(ctx, in, anyAgent)
+	selected, err := s.selectAgents(ctx, in, hasAgent)
 	if err != nil {
 		return nil, err
 	}
@@ -118,6 +118,9 @@ func (s agentHandlers) checkSources(
 }
 
 func anyAgent(*engine.View, *placement.Status, string) bool { return true }
+
+// hasAgent excludes held machines that are gone. They have no attributes, so they meet any negative condition.
+func hasAgent(_ *engine.View, a *placement.Status, _ string) bool { return a.ID != "" }
 
 // expiryAfter validates d and returns the time d from now in Unix ms, or 0 if d is 0.
 func expiryAfter(field string, d api.Duration) (int64, error) {

@@ -31,6 +31,25 @@ func testActivate_GoneMachine(t *testing.T) {
 	w.do("POST", "/v1/agents/activate", `{"agents":["host-4"]}`).problem(http.StatusNotFound)
 }
 
+// A machine without an agent has no attributes, so it would meet any negative condition.
+func TestDrain_AConditionSkipsGoneMachines(t *testing.T) {
+	bubble.Run(t, testDrain_AConditionSkipsGoneMachines)
+}
+func testDrain_AConditionSkipsGoneMachines(t *testing.T) {
+	w := begin(t)
+	w.racks()
+	w.eventually("the agent is known", func() bool {
+		return w.do("POST", "/v1/agents/decommission", `{"agents":["host-2"]}`).status == http.StatusOK
+	})
+	w.deliver(core.AgentRemoved{Agent: "agent-2"})
+	w.eventually("the agent is gone", func() bool {
+		return strings.Contains(w.do("GET", "/v1/agents/host-2", "").body, `"gone":true`)
+	})
+
+	require.JSONEq(t, `{"hosts":["host-3","host-4"],"changed":true}`,
+		w.do("POST", "/v1/agents/drain", `{"where":["rack != r1"]}`).body)
+}
+
 // Draining a rack drains its machines, and shows what each task there waits for.
 func TestDrain_Rack(t *testing.T) { bubble.Run(t, testDrain_Rack) }
 func testDrain_Rack(t *testing.T) {
