@@ -18,7 +18,9 @@ type drainWatch struct {
 	watch          *eventWatch
 	view           drainView
 	hosts          map[string]bool // machines that may still have tasks
-	activatedEarly []string        // machines activated before their tasks had left
+	emptied        []string        // machines that have become empty
+	mustStayEmpty  bool            // whether the user may switch them off together, after the wait
+	activatedEarly []string        // machines activated before their tasks had left, or while they must stay empty
 	unavailable    bool            // whether the last poll reached no scheduler
 }
 
@@ -45,6 +47,9 @@ func (l *drainWatch) await(ctx context.Context, timeout time.Duration) error {
 	waitCtx, cancel := withOptionalTimeout(ctx, timeout)
 	defer cancel()
 	err := l.follow(waitCtx)
+	if err == nil && l.mustStayEmpty && len(l.emptied) > 1 {
+		err = l.confirmEmpty(waitCtx)
+	}
 	l.view.screen.close()
 	switch {
 	case err != nil:
@@ -96,9 +101,9 @@ func (l *drainWatch) follow(ctx context.Context) error {
 	return nil
 }
 
-// poll fetches and shows the current state of the machines. It returns nil while no scheduler is reachable, since the
-// drain will continue under the next leader.
-func (l *drainWatch) poll(ctx context.Context) ([]api.Agent, error) {
+// fetch returns all agents, or nil while no scheduler is reachable, since the drain will continue under the next
+// leader.
+func (l *drainWatch) fetch(ctx context.Context) ([]api.Agent, error) {
 	agents, err := l.watch.client.Agents(ctx)
 	if err != nil {
 		if ctx.Err() != nil || !isUnavailable(err) {
@@ -111,27 +116,52 @@ func (l *drainWatch) poll(ctx context.Context) ([]api.Agent, error) {
 		return nil, nil
 	}
 	l.unavailable = false
+	return agents, nil
+}
+
+// poll fetches and shows the current state of the machines that may still have tasks.
+func (l *drainWatch) poll(ctx context.Context) ([]api.Agent, error) {
+	agents, err := l.fetch(ctx)
+	if agents == nil {
+		return nil, err
+	}
 	agents = slices.DeleteFunc(agents, func(g api.Agent) bool { return !l.hosts[g.Host] })
 	l.view.show(agents)
 	return agents, nil
 }
 
+// awaitAgents repeats a query for agents until a scheduler responds.
+func awaitAgents(ctx context.Context, query func(context.Context) ([]api.Agent, error)) ([]api.Agent, error) {
+	for {
+		if agents, err := query(ctx); agents != nil || err != nil {
+			return agents, err
+		}
+		if err := retry.Sleep(ctx, reconnectDelay); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // catchUp checks on the machines after events may have been missed.
 func (l *drainWatch) catchUp(ctx context.Context) error {
-	for {
-		agents, err := l.poll(ctx)
-		if err != nil {
-			return err
-		}
-		if agents == nil {
-			if err := retry.Sleep(ctx, reconnectDelay); err != nil {
-				return err
-			}
-			continue
-		}
+	agents, err := awaitAgents(ctx, l.poll)
+	if err == nil {
 		l.reconcile(ctx, agents)
-		return nil
 	}
+	return err
+}
+
+// confirmEmpty finds the empty machines that have returned to service during the wait for the others.
+func (l *drainWatch) confirmEmpty(ctx context.Context) error {
+	agents, err := awaitAgents(ctx, l.fetch)
+	for _, g := range agents {
+		isEmpty := g.Hold != nil && g.Hold.DrainedAt != nil
+		if !isEmpty && slices.Contains(l.emptied, g.Host) {
+			l.activatedEarly = append(l.activatedEarly, g.Host)
+			l.view.line(l.now(), "%s was empty, but may have tasks again", g.Host)
+		}
+	}
+	return err
 }
 
 // reconcile removes machines that are empty or active from the list to wait for.
@@ -152,6 +182,7 @@ func (l *drainWatch) reconcile(ctx context.Context, agents []api.Agent) {
 
 func (l *drainWatch) markEmpty(ctx context.Context, host string, at time.Time) {
 	delete(l.hosts, host)
+	l.emptied = append(l.emptied, host)
 	l.view.empty++
 	volumes, err := l.watch.client.Volumes(ctx, client.VolumeFilter{Host: host, Limit: 1})
 	switch {

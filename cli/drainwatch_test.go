@@ -225,3 +225,37 @@ func TestDrainWatch_OutlivesTheScheduler(t *testing.T) {
 	respond(&api.Problem{Status: http.StatusForbidden, Detail: "no"})
 	require.Equal(t, codeInvalid, <-code)
 }
+
+// TestDrainWatch_EmptyMachineReturnsToService checks that the exit status describes the selected machines at the end
+// of the wait, except in batches, which advance only when empty machines are activated.
+func TestDrainWatch_EmptyMachineReturnsToService(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		command string
+		hold    *api.AgentHold
+		want    int
+	}{
+		"activated":  {"agent drain rack=r1 --yes", nil, codeFailed},
+		"frozen":     {"agent drain rack=r1 --yes", &api.AgentHold{State: api.AgentFrozen}, codeFailed},
+		"watched":    {"agent list rack=r1 --watch", nil, codeFailed},
+		"any drain":  {"agent list --watch", nil, 0},
+		"in batches": {"agent drain rack=r1 --yes --batch 1", nil, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newFakeAPI(t, map[string]any{
+				"GET /v1/events": []*api.Deploy{}, "GET /v1/agents": api.Page[api.Agent]{Items: drainingAgents(0, 1)},
+				"POST /v1/agents/drain": api.AgentsChanged{Hosts: []string{"10.0.0.0", "10.0.0.1"}},
+			})
+			p := openPTY(t)
+			code := p.run(r, strings.Fields(test.command)...)
+			p.await("10.0.0.0 is empty")
+			later := drainingAgents(0, 0)
+			later[0].Hold = test.hold
+			r.mu.Lock()
+			r.responses["GET /v1/agents"] = api.Page[api.Agent]{Items: later}
+			r.mu.Unlock()
+			require.Equal(t, test.want, <-code)
+		})
+	}
+}

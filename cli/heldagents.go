@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,14 +100,17 @@ func watchDrains(ctx context.Context, o *output, c *client.Client, f *agentFilte
 			others = append(others, g.Host)
 		}
 	}
+	isSelection := len(f.names)+len(f.where) > 0 // the user may switch them off next
 	switch {
-	case len(f.names)+len(f.where) > 0 && len(others) > 0: // the user may switch them off next
+	case isSelection && len(others) > 0:
 		return failuref("not drained: %s", strings.Join(others, " "))
 	case len(hosts) == 0:
 		o.println("No agents are drained.")
 		return nil
 	}
 	l.expect(hosts)
+	inBatches := slices.ContainsFunc(agents, func(g api.Agent) bool { return g.Hold != nil && g.Hold.Waits })
+	l.mustStayEmpty = isSelection && !inBatches
 	l.reconcile(ctx, agents)
 	return l.await(ctx, timeout)
 }

@@ -149,6 +149,7 @@ func drainingCommand(a *app, c *cobra.Command, state string, hold agentsRequest)
 			return err
 		}
 		l.expect(hosts)
+		l.mustStayEmpty = f.batch == 0 // batches advance when empty machines are activated
 		return l.await(cmd.Context(), f.timeout)
 	})
 	f.add(c, c.Name())
