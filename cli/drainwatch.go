@@ -15,18 +15,18 @@ import (
 // drainWatch waits until machines have no tasks left.
 type drainWatch struct {
 	*output
-	watch          *eventWatch
-	view           drainView
-	hosts          map[string]bool // machines that may still have tasks
-	emptied        []string        // machines that have become empty
-	mustStayEmpty  bool            // whether the user may switch them off together, after the wait
-	activatedEarly []string        // machines activated before their tasks had left, or while they must stay empty
-	unavailable    bool            // whether the last poll reached no scheduler
+	watch         *eventWatch
+	view          drainView
+	hosts         map[string]bool // machines that may still have tasks
+	emptied       []string        // machines that have become empty
+	mustStayEmpty bool            // whether the user may switch them off together, after the wait
+	notEmpty      []string        // machines whose drain has ended too early
+	unavailable   bool            // whether the last poll reached no scheduler
 }
 
 // openDrainWatch starts watching machines. It misses no event after it returns.
 func openDrainWatch(ctx context.Context, o *output, c *client.Client) (*drainWatch, error) {
-	w, err := openWatch(ctx, c, client.EventFilter{Type: "agent.drained,agent.activated"})
+	w, err := openWatch(ctx, c, client.EventFilter{Type: "agent.drained,agent.activated,agent.frozen"})
 	return &drainWatch{output: o, watch: w, view: drainView{output: o}, hosts: map[string]bool{}}, err
 }
 
@@ -55,11 +55,11 @@ func (l *drainWatch) await(ctx context.Context, timeout time.Duration) error {
 	case err != nil:
 		return watchAbortedError(waitCtx, l.output, err, "the drain",
 			"`perigee agent list --watch` waits again, `perigee agent activate` ends it", timeout)
-	case len(l.activatedEarly) == 1:
-		return failuref("%s is not empty: do not switch it off", l.activatedEarly[0])
-	case len(l.activatedEarly) > 1:
+	case len(l.notEmpty) == 1:
+		return failuref("%s is not empty: do not switch it off", l.notEmpty[0])
+	case len(l.notEmpty) > 1:
 		return failuref("%d machines are not empty, do not switch them off: %s",
-			len(l.activatedEarly), strings.Join(l.activatedEarly, " "))
+			len(l.notEmpty), strings.Join(l.notEmpty, " "))
 	}
 	return nil
 }
@@ -91,8 +91,10 @@ func (l *drainWatch) follow(ctx context.Context) error {
 		case e == nil || !l.hosts[e.Data.Host]:
 		case shortType(e) == "agent.drained":
 			l.markEmpty(ctx, e.Data.Host, e.Time)
+		case shortType(e) == "agent.frozen":
+			l.markAborted(e.Data.Host, e.Time, "frozen", e.Data.Message)
 		default:
-			l.markActivated(e.Data.Host, e.Time, e.Data.Message)
+			l.markAborted(e.Data.Host, e.Time, "activated", e.Data.Message)
 		}
 		if err != nil {
 			return err
@@ -157,7 +159,7 @@ func (l *drainWatch) confirmEmpty(ctx context.Context) error {
 	for _, g := range agents {
 		isEmpty := g.Hold != nil && g.Hold.DrainedAt != nil
 		if !isEmpty && slices.Contains(l.emptied, g.Host) {
-			l.activatedEarly = append(l.activatedEarly, g.Host)
+			l.notEmpty = append(l.notEmpty, g.Host)
 			l.view.line(l.now(), "%s was empty, but may have tasks again", g.Host)
 		}
 	}
@@ -172,8 +174,10 @@ func (l *drainWatch) reconcile(ctx context.Context, agents []api.Agent) {
 	}
 	for _, host := range slices.Sorted(maps.Keys(l.hosts)) {
 		switch h := held[host]; {
-		case h == nil || h.State == api.AgentFrozen:
-			l.markActivated(host, l.now(), "")
+		case h == nil:
+			l.markAborted(host, l.now(), "activated", "")
+		case h.State == api.AgentFrozen:
+			l.markAborted(host, l.now(), "frozen", h.Reason)
 		case h.DrainedAt != nil:
 			l.markEmpty(ctx, host, *h.DrainedAt)
 		}
@@ -196,8 +200,9 @@ func (l *drainWatch) markEmpty(ctx context.Context, host string, at time.Time) {
 	}
 }
 
-func (l *drainWatch) markActivated(host string, at time.Time, reason string) {
+// markAborted records that a machine was activated or frozen, as verb says, before it was empty.
+func (l *drainWatch) markAborted(host string, at time.Time, verb, reason string) {
 	delete(l.hosts, host)
-	l.activatedEarly = append(l.activatedEarly, host)
-	l.view.line(at, "%s was activated before its tasks had left%s", host, prefixed(": ", reason))
+	l.notEmpty = append(l.notEmpty, host)
+	l.view.line(at, "%s was %s before its tasks had left%s", host, verb, prefixed(": ", reason))
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -258,4 +259,19 @@ func TestDrainWatch_EmptyMachineReturnsToService(t *testing.T) {
 			require.Equal(t, test.want, <-code)
 		})
 	}
+}
+
+func TestDrainWatch_EndsIfAFreezeReplacesTheDrain(t *testing.T) {
+	t.Parallel()
+	frozen := &api.Event{Type: api.EventPrefix + "agent.frozen", Data: api.EventData{Host: "10.0.0.0"}}
+	stream, err := json.Marshal(frozen)
+	require.NoError(t, err)
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/events": "data: " + string(stream) + "\n\n",
+		"GET /v1/agents": api.Page[api.Agent]{Items: drainingAgents(1)},
+	})
+	code, _, errs := r.run("agent", "list", "--watch", "--timeout", "10s")
+	require.Equal(t, codeFailed, code, errs)
+	require.Contains(t, errs, "10.0.0.0 was frozen before its tasks had left")
+	require.Contains(t, r.requests[0], "agent.frozen")
 }
