@@ -275,3 +275,21 @@ func TestDrainWatch_EndsIfAFreezeReplacesTheDrain(t *testing.T) {
 	require.Contains(t, errs, "10.0.0.0 was frozen before its tasks had left")
 	require.Contains(t, r.requests[0], "agent.frozen")
 }
+
+func TestDrainWhere_NamesMachinesThatWereFrozenOrDecommissioned(t *testing.T) {
+	t.Parallel()
+	agents := drainingAgents(0, 0, 0, 0, 0)
+	agents[0].Hold = &api.AgentHold{State: api.AgentFrozen, By: "bob", Reason: "bad disk"}
+	for i := 2; i < len(agents); i++ {
+		agents[i].Hold = &api.AgentHold{State: api.AgentDecommissioned, By: "bob"}
+	}
+	agents[3].Attributes["rack"] = "r2"
+	agents[4].Gone = true
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "POST /v1/agents/drain": api.AgentsChanged{Changed: true},
+	})
+	code, _, errs := r.run("agent", "drain", "--where", "rack != r2", "--batch", "1", "--detach")
+	require.Zero(t, code, errs)
+	require.Contains(t, errs, "will also activate machines that were already out of service: "+
+		"10.0.0.0 (frozen by bob: bad disk), 10.0.0.2 (decommissioning by bob). ")
+}

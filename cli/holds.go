@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -231,7 +232,10 @@ func holdAgents(
 		if err := confirmMajority(a, cmd, c, f, r); err != nil {
 			return nil, err
 		}
-		warnings = takeoverWarnings(cmd.Context(), c, areas)
+		warnings = takeoverWarnings(cmd.Context(), c, agentFilter{names: areas})
+	}
+	if cmd.Name() == "drain" && len(r.Where) > 0 {
+		warnings = takeoverWarnings(cmd.Context(), c, agentFilter{where: r.Where})
 	}
 	changed, err := hold(c, cmd.Context(), r, client.WriteOptions{})
 	if err != nil {
@@ -265,23 +269,26 @@ func holdAgents(
 	})
 }
 
-// takeoverWarnings names the machines in areas that are out of service for another reason. A request for the areas
-// overwrites that reason, so it must be read first.
-func takeoverWarnings(ctx context.Context, c *client.Client, areas []string) []string {
-	if len(areas) == 0 {
+// takeoverWarnings names the machines that are out of service for another reason, in areas or among those that a drain
+// selects by conditions. The request overwrites that reason, so it must be read first.
+func takeoverWarnings(ctx context.Context, c *client.Client, filter agentFilter) []string {
+	areas, byCondition := filter.names, len(filter.where) > 0
+	if len(areas) == 0 && !byCondition || filter.parse() != nil {
 		return nil
 	}
+	filter.held = true
 	agents, err := c.Agents(ctx)
 	if err == nil {
-		filter := agentFilter{names: areas, held: true}
 		agents, err = filter.apply(agents)
 	}
 	if err != nil {
-		return nil // the request itself reports an outage, or an unknown area
+		return nil // the request itself reports an outage, or an invalid selection
 	}
 	var machines []string
 	for _, g := range agents {
-		if h := g.Hold; !slices.Contains(areas, h.Area) {
+		h := g.Hold
+		isRepeated := slices.Contains(areas, h.Area) || byCondition && h.State == api.AgentDraining
+		if !isRepeated && !g.Gone {
 			machines = append(machines, fmt.Sprintf("%s (%s by %s%s)", g.Host, h.State, h.By, prefixed(": ", h.Reason)))
 		}
 	}
@@ -290,5 +297,5 @@ func takeoverWarnings(ctx context.Context, c *client.Client, areas []string) []s
 	}
 	return []string{fmt.Sprintf("activating %s will also activate machines that were already out of service: %s. "+
 		"Take them out of service again after that",
-		strings.Join(areas, " or "), strings.Join(slices.Compact(machines), ", "))}
+		cmp.Or(strings.Join(areas, " or "), "these agents"), strings.Join(slices.Compact(machines), ", "))}
 }
