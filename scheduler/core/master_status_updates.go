@@ -310,8 +310,8 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	case cause.blamesAgent(u.State):
 		to, m.editTask(t).Infrastructure = taskLost, true
 		message = strings.TrimSuffix(cause.Description+"; "+firstLine, "; ")
-		if !rec.Started && rec.Docker && t.usesCachedExecutor {
-			m.placer.SetProgram(rec.Agent, "") // Docker fails the launch if the copy is gone
+		if !rec.Started && t.class.spec.Image != "" && t.usesCachedExecutor {
+			m.placer.SetProgram(rec.Agent, "") // the launch of a container fails if the copy or the cache is gone
 		}
 		if !rec.Started {
 			message = "could not start on " + rec.Host + ": " + cmp.Or(firstLine, u.Reason)

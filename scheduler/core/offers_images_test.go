@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -84,4 +85,35 @@ func TestImages_AMoveThatStopsFirstLeavesTheirAgent(t *testing.T) {
 	c.submit(ReleaseAgents{Hosts: []string{"a1"}})
 	c.pass(minute)
 	require.Equal(t, map[string]int{"a0": 1, "a1": 1}, c.countByAgent(frontend))
+}
+
+// A launch with the agent's copy of the executor mounts the cache, and Mesos starts no container without that.
+func TestImages_StartAgainAfterTheCacheWasDeleted(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.play(ImageSupport{"a0": {Mesos: placement.Support{Run: true}}})
+	c.deploy(`{"job":"` + frontend + `","kind":"service","instances":1,"image":"registry.example.com/site:1"}`)
+	c.pass(minute)
+	first := c.live(frontend)[0].Id
+	c.play(Update{Task: first, Agent: "a0", State: MesosRunning, Source: SourceExecutor, UUID: []byte("cached"),
+		Report: &api.Report{Phase: api.PhaseRun, Program: "/var/cache/perigee/program/1/perigee-executor"}})
+	failures := 0
+	c.intercept = func(call Call) {
+		accept, ok := call.(Accept)
+		if !ok || accept.Launches[0].Program == "" {
+			c.react(call)
+			return
+		}
+		failures++
+		task := accept.Launches[0].Task
+		c.agent("a0").offer = ""
+		c.waiting = append(c.waiting, Accepted{Tasks: []string{task}}, Update{
+			Task: task, Agent: "a0", State: MesosFailed, Source: SourceAgent, UUID: []byte(task),
+			Reason: "CONTAINER_LAUNCH_FAILED", Message: "Path '/var/cache/perigee' in HOST_PATH volume does not exist",
+		})
+	}
+	c.end(c.agent("a0"), first, MesosFailed)
+	c.pass(60 * minute)
+	require.Equal(t, 1, failures)
+	require.Len(t, c.ready(frontend), 1)
 }
