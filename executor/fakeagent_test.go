@@ -174,11 +174,14 @@ func (a *fakeAgent) serve(w http.ResponseWriter, req *http.Request) {
 		return // the connection broke
 	}
 	if about := call.call(); about != nil && req.URL.Path == "/api/v1" {
-		if code := a.codeFor(call.Type); code != 0 {
+		switch code := a.codeFor(call.Type); code {
+		case 0:
+			a.serveContainer(w, req, call.Type, about)
+		case http.StatusNotFound: // libprocess sends no body for a missing route
+			w.WriteHeader(code)
+		default:
 			http.Error(w, "as the test wants", code)
-			return
 		}
-		a.serveContainer(w, req, call.Type, about)
 		return
 	}
 	if req.URL.Path != "/api/v1/executor" || req.Header.Get("Content-Type") != "application/json" ||

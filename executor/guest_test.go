@@ -159,3 +159,22 @@ func TestGuests_WithCgroupsV2(t *testing.T) {
 	require.Equal(t, 0, r.exit())
 	require.Regexp(t, "v2, Mesos has a bug .* as the test wants; put the program", r.await("FAILED").Message)
 }
+
+// A starting agent responds with an empty 404 until its routes exist, and then with 503 until it has recovered.
+func TestGuests_WaitForAStartingAgent(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	d := withGuest("true", api.Sidecar{Args: []string{"/image"}, OnExit: api.ExitNext})
+	d = withHooks(d, api.Hook{Command: "test -s /image", Image: d.Spec.Sidecars[0].Image})
+	r := start(t, d, option{agent: func(a *fakeAgent) {
+		a.respond = func(call string, n int) int {
+			if !strings.HasSuffix(call, "_CONTAINER") {
+				return 0
+			}
+			return []int{0, http.StatusNotFound, http.StatusServiceUnavailable}[n%3]
+		}
+	}})
+	require.Equal(t, 0, r.exit())
+	require.Equal(t, "a finished, x finished", r.states())
+	require.Zero(t, r.agent.containerCount())
+}

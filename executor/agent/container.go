@@ -111,12 +111,16 @@ func (s *Session) containerCall(ctx context.Context, id, name string, params obj
 	params["container_id"] = object{"value": id, "parent": identifier{parent}}
 	for {
 		code, err = s.callOnce(ctx, name, object{"type": name, strings.ToLower(name): params})
-		if code != 0 && code != http.StatusServiceUnavailable || ctx.Err() != nil {
+		isRestarting := code == 0 || code == http.StatusServiceUnavailable || errors.Is(err, errNoRoute)
+		if !isRestarting || ctx.Err() != nil {
 			return code, err
 		}
 		retry.Sleep(ctx, s.backoff()/4)
 	}
 }
+
+// errNoRoute is the response of a starting agent: a 404 without a body. That for an unknown container has one.
+var errNoRoute = errors.New("the agent does not serve its API yet")
 
 func (s *Session) callOnce(ctx context.Context, name string, call object) (int, error) {
 	resp, err := s.postTo(ctx, s.url(), name, call)
@@ -137,5 +141,9 @@ func (s *Session) callOnce(ctx context.Context, name string, call object) (int, 
 			"or start the agent with --authenticate_http_executors, which lets executors make containers " +
 			"inside of their own")
 	}
-	return resp.StatusCode, fmt.Errorf("the agent responded: %s", newRejection(name, resp).body)
+	body := newRejection(name, resp).body
+	if resp.StatusCode == http.StatusNotFound && body == "" {
+		return resp.StatusCode, errNoRoute
+	}
+	return resp.StatusCode, fmt.Errorf("the agent responded: %s", body)
 }
