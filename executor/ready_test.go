@@ -2,10 +2,14 @@ package executor_test
 
 import (
 	"fmt"
+	"os"
+	"runtime"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -49,4 +53,30 @@ func TestSidecar_ReportsAFailingCheck(t *testing.T) {
 	})
 	require.Regexp(t, "^sidecar proxy is running, but its health check fails.*503",
 		api.Task{State: "running", Processes: *s.report.Processes}.SidecarFailure())
+}
+
+// A process that waits for a hung disk outlasts SIGKILL. So does a traced one, until its tracer has waited for it.
+func TestReady_FailsWhileItsCommandCannotBeKilled(t *testing.T) {
+	t.Parallel()
+	d := definition("exec sleep 1000")
+	d.Spec.Ready = &api.Ready{
+		Command:  &api.CommandCheck{Command: "if test -e hang; then echo $$ >> checks; exec sleep 1000; fi"},
+		Interval: api.Duration(20 * time.Millisecond), Timeout: api.Duration(3 * time.Second), Failures: 2,
+	}
+	r := start(t, d)
+	r.awaitHealth(true)
+	r.write("hang", "")
+	stuck := r.pid("checks")
+	runtime.LockOSThread() // a tracer is a thread
+	defer runtime.UnlockOSThread()
+	require.NoError(t, unix.PtraceSeize(stuck))
+
+	unready := r.awaitHealth(false)
+	require.Contains(t, unready.report.ReadyCheck, "cannot be killed")
+	require.Len(t, strings.Fields(r.file("checks")), 1, "stuck processes do not pile up")
+
+	require.NoError(t, os.Remove(r.sandbox+"/hang"))
+	_, err := unix.Wait4(stuck, nil, unix.WALL, nil)
+	require.NoError(t, err)
+	r.awaitMatch("readiness", func(s status) bool { return s.Time > unready.Time && *s.Healthy })
 }

@@ -35,7 +35,8 @@ type Checker struct {
 	command    process.Command
 	afterCheck func()
 	isSkipped  func() bool
-	response   *bufio.Reader // reused by HTTP checks, which never overlap
+	response   *bufio.Reader       // reused by HTTP checks, which never overlap
+	stuck      *process.StuckError // of the last command; nil if that has exited
 }
 
 // Options configure a Checker.
@@ -258,7 +259,7 @@ func (c *Checker) useTCP(t api.TCPCheck) error {
 }
 
 func (c *Checker) runCommand(ctx context.Context) Result {
-	exit, out, err := c.children.Output(ctx, c.command, maxOutputLen)
+	exit, out, err := c.commandOutput(ctx)
 	if err == nil && exit.OK() {
 		return Result{}
 	}
@@ -269,6 +270,20 @@ func (c *Checker) runCommand(ctx context.Context) Result {
 	words := strings.Join(c.health.Command.Argv(), " ")
 	line := cmp.Or(c.health.Command.Command, strings.ReplaceAll(words, "$$", "$")) // as the program got them
 	return Result{Err: fmt.Errorf("command %q: %w", line, err)}
+}
+
+// commandOutput runs the command once the previous one has exited, so that stuck processes do not pile up.
+func (c *Checker) commandOutput(ctx context.Context) (process.Exit, []byte, error) {
+	if c.stuck != nil {
+		select {
+		case <-c.stuck.Process.Done():
+		case <-ctx.Done():
+			return process.Exit{}, nil, c.stuck
+		}
+	}
+	exit, out, err := c.children.Output(ctx, c.command, maxOutputLen)
+	c.stuck, _ = errors.AsType[*process.StuckError](err)
+	return exit, out, err
 }
 
 // rootCause returns the cause of ctx if it is done, and otherwise unwraps a network error.

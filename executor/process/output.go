@@ -5,10 +5,21 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+	"time"
 )
 
+// stuckTimeout is how long a command may take to exit after SIGKILL.
+const stuckTimeout = time.Second
+
+// StuckError means that a process has outlasted SIGKILL, as one does while it waits for a hung disk.
+type StuckError struct{ Process *Process }
+
+func (e *StuckError) Error() string {
+	return fmt.Sprintf("its process %d hangs, and cannot be killed", e.Process.Pid)
+}
+
 // Output runs a command and returns its exit and the last limit bytes of its combined stdout and stderr.
-// If ctx is done first, Output kills the command's process group and returns the cause of ctx.
+// If ctx is done first, Output kills the command's process group and returns the cause of ctx, or a *StuckError.
 func (c *Children) Output(ctx context.Context, command Command, limit int) (Exit, []byte, error) {
 	r, w, err := pipe()
 	if err != nil {
@@ -35,11 +46,19 @@ func (c *Children) Output(ctx context.Context, command Command, limit int) (Exit
 		// Kill its background processes, which may still have the pipe open.
 	}
 	_ = p.Signal(syscall.SIGKILL)
-	<-p.Done()
+	select {
+	case <-p.Done():
+	case <-time.After(stuckTimeout):
+	}
 	if out == nil {
 		out = drainTail(r, tail)
 	}
 	r.Close()
+	select {
+	case <-p.Done():
+	default:
+		return Exit{}, out, &StuckError{p}
+	}
 	if ctx.Err() != nil {
 		return p.Exit(), out, context.Cause(ctx)
 	}
