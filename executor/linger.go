@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -28,6 +29,7 @@ type shared struct {
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
 	hasSwept    bool                 // startSweep has been called with a cache
+	maxFree     int64                // the most bytes that the sandbox's disk had available at the end of a task
 	pex         sharedPEXRoot
 
 	background sync.WaitGroup  // see inBackground
@@ -88,7 +90,15 @@ func (t *task) rejectUnfitContainer() bool {
 func (t *task) mayLinger() bool {
 	shares := t.definition.Image == nil || t.definition.Spec.Isolation == api.IsolationShared
 	return t.wantsToLinger() && (t.hasLayer || shares && !t.hasDisplacedFiles()) && !t.leavesMemory() &&
-		!t.leavesNetworkState()
+		!t.leavesNetworkState() && !t.isDiskFillingUp()
+}
+
+// isDiskFillingUp reports whether the sandbox's disk has lost half of its free space since an earlier task. Mesos's
+// garbage collection cannot delete the files of finished runs until their executor exits.
+func (t *task) isDiskFillingUp() bool {
+	free := cachedir.Available(t.containerSandbox())
+	t.maxFree = max(t.maxFree, free)
+	return free < t.maxFree/2
 }
 
 // isLingering reports whether the last update announced that the executor waits for another task.

@@ -21,6 +21,12 @@ func HasRoom(dir string, bytes int64) bool {
 	return total == 0 || available >= bytes
 }
 
+// Available returns the bytes that a directory's file system has available, or 0 if it does not tell.
+func Available(dir string) int64 {
+	available, _ := space(dir)
+	return available
+}
+
 // mustYieldSpace reports whether an entry of the cache in dir should be evicted because the disk is almost full.
 func mustYieldSpace(dir string, lastUsed time.Time) bool {
 	available, total := space(dir)

@@ -1,0 +1,45 @@
+package executor_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+)
+
+// smallDisk returns a tmpfs with limits, such as size=1m.
+func smallDisk(t *testing.T, limits string) string {
+	testenv.RequireMounts(t)
+	disk := publicTempDir(t)
+	require.NoError(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "mode=755,"+limits))
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
+	return disk
+}
+
+// Mesos can delete the files of finished runs only once their executor has exited.
+func TestFullDisk_ExecutorExitsBeforeItsRunsFillIt(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t, "size=10m")
+	garbage := filepath.Join(disk, "garbage")
+	require.NoError(t, os.WriteFile(garbage, make([]byte, 8<<20), 0o600))
+	r := start(t, batch("task-0", "true"), option{parent: disk})
+	require.True(t, r.awaitEnd("task-0").report.Lingers, "what others have left on the disk does not count")
+	require.NoError(t, os.Remove(garbage))
+
+	runs := 0
+	for lingers := true; lingers; {
+		runs++
+		task := fmt.Sprint("task-", runs)
+		r.launchNext(batch(task, "head -c 1M /dev/zero > result"))
+		end := r.awaitEnd(task)
+		require.Equal(t, "TASK_FINISHED", end.State, end.Message)
+		lingers = end.report.Lingers
+	}
+	require.Equal(t, 0, r.exit())
+	require.Equal(t, 6, runs, "half of the 9 MiB that were free after the first of them")
+}
