@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
@@ -42,4 +43,17 @@ func TestFullDisk_ExecutorExitsBeforeItsRunsFillIt(t *testing.T) {
 	}
 	require.Equal(t, 0, r.exit())
 	require.Equal(t, 6, runs, "half of the 9 MiB that were free after the first of them")
+}
+
+func TestFullDisk_HooksRunWithoutTheirLogs(t *testing.T) {
+	t.Parallel()
+	d := withHooks(definition("mkdir scratch; while mkdir scratch/$((n += 1)); do :; done; exit 3"),
+		api.Hook{Command: "echo no bucket >&2; exit 2"},
+		api.Hook{Command: "echo cleaning; rm -r scratch"})
+	r := start(t, d, option{parent: smallDisk(t, "size=1m,nr_inodes=100")})
+	require.Equal(t, 0, r.exit())
+	require.Equal(t, "x failed, y finished", r.states())
+	require.NoDirExists(t, r.sandbox+"/scratch")
+	require.Regexp(t, "; hook x: exited with status 2 .*: no bucket; its output was dropped: .*no space left on device"+
+		"; hook y: its output was dropped: .*no space left on device$", r.await("FAILED").Message)
 }

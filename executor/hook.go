@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -62,9 +63,14 @@ func (t *task) runHook(h api.Hook, env []string) (problem string) {
 		t.processes.set(h.Name, func(m *processEntry) { m.setExit(api.ProcessFailed, nil, err.Error()) })
 		return err.Error()
 	}
-	logs, err := t.openLogs(h.Name)
-	if err != nil {
-		return cannotStart(err)
+	logs, logsErr := t.openLogs(h.Name)
+	if logsErr != nil { // the task may have filled the disk, which the hook is to report or to clean up
+		var err error
+		if logs, err = process.DiscardLogs(); err != nil {
+			return cannotStart(err)
+		}
+		t.activeLogs = append(t.activeLogs, logs)
+		defer func() { problem = strings.TrimPrefix(problem+"; its output was dropped: "+logsErr.Error(), "; ") }()
 	}
 	stopInit, err := t.startSharedInit(logs)
 	if err != nil {

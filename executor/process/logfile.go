@@ -134,6 +134,8 @@ func (f *logFile) write(b []byte) {
 	}
 }
 
+func (f *logFile) quote() Quote { return f.tail.quote() }
+
 // followOutsideRotation continues the log after another program has deleted, rotated or truncated its file.
 func (f *logFile) followOutsideRotation() {
 	now, err := f.dirs.files.Lstat(f.name)

@@ -31,17 +31,38 @@ type LogOptions struct {
 type logStream struct {
 	write *os.File // for the task's processes
 	read  *os.File
-	file  *logFile
+	file  logSink
 	done  chan struct{}
 }
 
+// logSink receives the output of a stream.
+type logSink interface {
+	write([]byte)
+	quote() Quote
+	close() error
+}
+
+// discardedLog keeps only the end of a stream, for quotes.
+type discardedLog struct{ logTail }
+
+func (*discardedLog) close() error { return nil }
+
 // OpenLogs creates the files and starts copying to them. Close stops it.
 func OpenLogs(o LogOptions) (*Logs, error) {
-	out, err := openLogStream(o, "stdout")
+	return newLogs(func(name string) (logSink, error) { return openLogFile(o, name) })
+}
+
+// DiscardLogs returns Logs that have no files, and so need no disk.
+func DiscardLogs() (*Logs, error) {
+	return newLogs(func(string) (logSink, error) { return new(discardedLog), nil })
+}
+
+func newLogs(open func(name string) (logSink, error)) (*Logs, error) {
+	out, err := openLogStream(open, "stdout")
 	if err != nil {
 		return nil, err
 	}
-	stderr, err := openLogStream(o, "stderr")
+	stderr, err := openLogStream(open, "stderr")
 	if err != nil {
 		return nil, errors.Join(err, out.close(time.Now()))
 	}
@@ -63,11 +84,11 @@ func (l *Logs) Close(wait time.Duration) error {
 
 // Quotes returns a line of each stream for the message of a failure. Before Close, the latest output may be missing.
 func (l *Logs) Quotes() (stdout, stderr Quote) {
-	return l.out.file.tail.quote(), l.err.file.tail.quote()
+	return l.out.file.quote(), l.err.file.quote()
 }
 
-func openLogStream(o LogOptions, name string) (*logStream, error) {
-	file, err := openLogFile(o, name)
+func openLogStream(open func(name string) (logSink, error), name string) (*logStream, error) {
+	file, err := open(name)
 	if err != nil {
 		return nil, err
 	}
