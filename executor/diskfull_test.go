@@ -57,3 +57,12 @@ func TestFullDisk_HooksRunWithoutTheirLogs(t *testing.T) {
 	require.Regexp(t, "; hook x: exited with status 2 .*: no bucket; its output was dropped: .*no space left on device"+
 		"; hook y: its output was dropped: .*no space left on device$", r.await("FAILED").Message)
 }
+
+// Neither the log nor the executor's own can say so.
+func TestFullDisk_LastMessageReportsDroppedOutput(t *testing.T) {
+	t.Parallel()
+	d := definition("cat /dev/zero > scratch 2> /dev/null; echo result")
+	r := start(t, d, option{parent: smallDisk(t, "size=1m")})
+	require.Contains(t, r.await("FINISHED").Message,
+		"; the last 7 bytes of its stdout were dropped: no space left on device")
+}

@@ -209,6 +209,9 @@ func (t *task) runPhases(ctx context.Context) outcome {
 		_, stderr := t.logs.Quotes()
 		o.message = withLastLine(o.message, cmp.Or(o.logs, t.logs)) + t.imageAdvice(stderr.Text)
 	}
+	if err := t.logs.UnreportedLoss(); err != nil {
+		o.message += "; " + err.Error()
+	}
 	_ = t.thread.Do(func() error { t.diagnoseVolumes(&o); return nil })
 	o.message = t.secrets.Mask(o.message + o.downSidecars)
 	t.reportBeforeHooks(o)

@@ -220,6 +220,16 @@ func (f *logFile) writeDropNotice() {
 	}
 }
 
+// unreportedLoss describes the missing data that has no notice in the log.
+func (f *logFile) unreportedLoss() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.dropped == 0 {
+		return nil
+	}
+	return fmt.Errorf("the last %d bytes of its %s were dropped: %w", f.dropped, f.name, stripPath(f.lastErr))
+}
+
 func stripPath(err error) error {
 	var at *fs.PathError
 	if errors.As(err, &at) {

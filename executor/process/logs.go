@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"sync"
@@ -39,13 +40,15 @@ type logStream struct {
 type logSink interface {
 	write([]byte)
 	quote() Quote
+	unreportedLoss() error
 	close() error
 }
 
 // discardedLog keeps only the end of a stream, for quotes.
 type discardedLog struct{ logTail }
 
-func (*discardedLog) close() error { return nil }
+func (*discardedLog) unreportedLoss() error { return nil }
+func (*discardedLog) close() error          { return nil }
 
 // OpenLogs creates the files and starts copying to them. Close stops it.
 func OpenLogs(o LogOptions) (*Logs, error) {
@@ -85,6 +88,11 @@ func (l *Logs) Close(wait time.Duration) error {
 // Quotes returns a line of each stream for the message of a failure. Before Close, the latest output may be missing.
 func (l *Logs) Quotes() (stdout, stderr Quote) {
 	return l.out.file.quote(), l.err.file.quote()
+}
+
+// UnreportedLoss returns an error if output was dropped, and its log could not say so. Call it after Close.
+func (l *Logs) UnreportedLoss() error {
+	return cmp.Or(l.out.file.unreportedLoss(), l.err.file.unreportedLoss())
 }
 
 func openLogStream(open func(name string) (logSink, error), name string) (*logStream, error) {
