@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/artifact"
+	"github.com/perigee-sched/perigee/executor/cachedir"
 )
 
 // fetch opens the cache and PEX_ROOT, and gives the task its artifacts.
@@ -19,6 +20,7 @@ func (t *task) fetch(ctx context.Context) error {
 		log.Printf("no artifact cache: %v", t.cacheErr)
 	}
 	t.startSweep(t.cache)
+	defer t.evictIfAlmostFull() // last, so that the task's own artifacts count as used
 	if err := t.provideArtifacts(ctx); err != nil {
 		return err
 	}
@@ -94,6 +96,13 @@ func (t *task) openTrees(ctx context.Context, f *artifact.Fetcher) error {
 func (t *task) evictIfGrown() {
 	isNew := func(tree *artifact.Tree) bool { return tree != nil && tree.IsNew() }
 	if slices.ContainsFunc(t.trees, isNew) {
+		t.startEviction()
+	}
+}
+
+// evictIfAlmostFull starts an eviction if the cache's disk is short of space, whatever has filled it.
+func (t *task) evictIfAlmostFull() {
+	if t.cache != nil && cachedir.IsAlmostFull(t.cache.Dir()) {
 		t.startEviction()
 	}
 }

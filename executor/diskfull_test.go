@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -65,4 +66,26 @@ func TestFullDisk_LastMessageReportsDroppedOutput(t *testing.T) {
 	r := start(t, d, option{parent: smallDisk(t, "size=1m")})
 	require.Contains(t, r.await("FINISHED").Message,
 		"; the last 7 bytes of its stdout were dropped: no space left on device")
+}
+
+func TestFullDisk_CacheYieldsWithoutANewArtifact(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t, "size=2m")
+	cache := disk + "/cache"
+	idle, used := writeArtifact(t, 500<<10), writeArtifact(t, 10<<10)
+	for _, a := range []api.Artifact{idle, used} {
+		start(t, asNobodyWith(definition("true"), a), withCache(cache)).output()
+	}
+	locks, _ := filepath.Glob(cache + "/trees/*.lock")
+	for _, lock := range locks {
+		require.NoError(t, os.Chtimes(lock, time.Time{}, time.Now().Add(-time.Hour)))
+	}
+	require.NoError(t, os.WriteFile(disk+"/garbage", make([]byte, 1380<<10), 0o600))
+
+	r := start(t, asNobodyWith(definition("true"), used), withCache(cache), option{parent: disk})
+	r.output()
+	require.True(t, r.artifacts().Cached)
+	trees, _ := filepath.Glob(cache + "/trees/*/files")
+	require.Len(t, trees, 1)
+	require.Contains(t, trees[0], used.SHA256)
 }

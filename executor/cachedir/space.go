@@ -29,8 +29,13 @@ func Available(dir string) int64 {
 
 // mustYieldSpace reports whether an entry of the cache in dir should be evicted because the disk is almost full.
 func mustYieldSpace(dir string, lastUsed time.Time) bool {
+	return IsAlmostFull(dir) && time.Since(lastUsed) > minIdle
+}
+
+// IsAlmostFull reports whether a directory's file system has less space available than the cache leaves free.
+func IsAlmostFull(dir string) bool {
 	available, total := space(dir)
-	return available < min(total/100*reservePercent, maxReserve) && time.Since(lastUsed) > minIdle
+	return available < min(total/100*reservePercent, maxReserve)
 }
 
 // space returns the bytes of a file system, or zeros if they are unknown.
