@@ -89,3 +89,14 @@ func TestFullDisk_CacheYieldsWithoutANewArtifact(t *testing.T) {
 	require.Len(t, trees, 1)
 	require.Contains(t, trees[0], used.SHA256)
 }
+
+// Only the files in .logs are uploaded. In a tmpfs, a link takes an inode.
+func TestFullDisk_LogIsLinkedOnceThereIsRoom(t *testing.T) {
+	t.Parallel()
+	d := definition(`mkdir scratch; while mkdir scratch/$((n += 1)) 2> /dev/null; do :; done; rmdir scratch/1
+		echo first; echo second; until grep -qs second logs/stdout; do sleep 0.01; done; rm -r scratch`)
+	d.Spec.Logs = &api.Logs{Size: 10, Keep: 2}
+	r := start(t, d, option{parent: smallDisk(t, "size=1m,nr_inodes=30")})
+	require.Equal(t, "second\n", r.output())
+	require.Equal(t, "first\nsecond\n", r.file(".logs/stdout.0")+r.file(".logs/stdout.6"))
+}

@@ -93,7 +93,7 @@ func (f *logFile) create() error {
 	f.offset += f.written
 	f.file, f.written, f.lineEnded = file, 0, false
 	if f.segments != nil {
-		if err := f.segments.add(f.name, f.offset, f.Keep); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := f.segments.add(f.name, f.offset, f.Keep); err != nil && !isRepairable(err) {
 			log.Print(err) // without the links, readers identify files by their content
 			f.segments.close()
 			f.segments = nil

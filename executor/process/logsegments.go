@@ -45,16 +45,22 @@ func (s *logSegments) linkBack(name string, position int64) error {
 	return err
 }
 
-// add links a new file of the log, and removes the oldest links beyond keep. If linking fails, it
+// isRepairable reports whether logFile.repair may succeed where a link has failed.
+func isRepairable(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+}
+
+// add links a new file of the log, and removes the oldest links beyond keep. If linking fails for good, it
 // removes all links, because readers would take a gap for lost data.
 func (s *logSegments) add(name string, position int64, keep int) error {
+	s.times.close()
 	link := segmentName(name, position)
 	err := s.dir.Remove(link) // left by a file that stayed empty
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = unix.Linkat(int(s.srcDir.Fd()), name, int(s.dstDir.Fd()), link, 0)
 	}
 	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) { // otherwise, logFile.repair closes the gap
+		if !isRepairable(err) {
 			s.removeOldest(len(s.links))
 		}
 		return fmt.Errorf("link log %s to %s: %w", name, link, err)
@@ -62,7 +68,6 @@ func (s *logSegments) add(name string, position int64, keep int) error {
 	if n := len(s.links); n == 0 || s.links[n-1] != link {
 		s.links = append(s.links, link)
 	}
-	s.times.close()
 	s.times = openLogTimes(s.dir, link+timesSuffix)
 	s.removeOldest(len(s.links) - keep)
 	return nil
