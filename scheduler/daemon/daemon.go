@@ -212,6 +212,7 @@ func (p *process) open(ctx context.Context) error {
 	})
 	p.balancers = balancer.New(balancer.Options{
 		URL: p.Config.Balancer.URL, Deliver: p.deliver, Leads: p.leads, Log: p.Log.With("part", "balancer"),
+		IsElected: func() bool { return p.engine.View().Leads },
 	})
 	p.preflights = newPreflightQueues()
 	p.recorder = p.newRecorder()

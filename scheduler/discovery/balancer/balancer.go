@@ -26,6 +26,8 @@ const (
 	pollMax = 2 * time.Second
 	// cancelTimeout is how long the load balancer may take to revert a canceled request.
 	cancelTimeout = 30 * time.Second
+	// leasePollInterval is how often a paused request checks whether the lease has been renewed.
+	leasePollInterval = 100 * time.Millisecond
 	// maxConcurrentCalls is the maximum number of concurrent calls.
 	maxConcurrentCalls = 32
 )
@@ -37,8 +39,11 @@ type Options struct {
 	// Deliver receives the outcomes. If it returns an error, the outcome is dropped, because another
 	// scheduler leads and will repeat the request.
 	Deliver func(ctx context.Context, events ...core.Input) error
-	// Leads reports whether this scheduler still leads. If not, requests are left to the next leader.
+	// Leads reports whether this scheduler leads and holds a valid lease. While it does not, requests pause.
 	Leads func() bool
+	// IsElected reports whether this scheduler's leadership lasts, even if its lease has lapsed. Once it has ended,
+	// requests are left to the next leader. It defaults to Leads.
+	IsElected func() bool
 	// Transport defaults to a copy of http.DefaultTransport.
 	Transport http.RoundTripper
 	// Log defaults to slog.Default.
@@ -61,6 +66,9 @@ type Runner struct {
 func New(o Options) *Runner {
 	if o.Leads == nil {
 		o.Leads = func() bool { return true }
+	}
+	if o.IsElected == nil {
+		o.IsElected = o.Leads
 	}
 	if o.Transport == nil {
 		o.Transport = http.DefaultTransport.(*http.Transport).Clone()
@@ -124,7 +132,7 @@ func (r *Runner) Run(ctx context.Context) error {
 func (r *Runner) change(ctx context.Context, c core.ChangeUpstreams) {
 	start := time.Now()
 	done, message := r.sendAndWait(ctx, c)
-	if ctx.Err() != nil || !r.Leads() {
+	if ctx.Err() != nil || !r.IsElected() {
 		return
 	}
 	r.Log.Debug("the load balancer responded", "job", c.Job, "request", c.Request, "done", done, "said", message,
@@ -133,6 +141,17 @@ func (r *Runner) change(ctx context.Context, c core.ChangeUpstreams) {
 		core.UpstreamsChanged{Job: c.Job, Request: c.Request, Done: done, Message: message}); err != nil {
 		r.Log.Debug("discarding the load balancer's response", "job", c.Job, "request", c.Request, "error", err)
 	}
+}
+
+// awaitLease waits while the lease has lapsed, and reports whether this scheduler still leads. A request must outlast
+// the lapse: if the lease is renewed, no new leader repeats it, and core waits for its outcome.
+func (r *Runner) awaitLease(ctx context.Context) bool {
+	for !r.Leads() {
+		if !r.IsElected() || retry.Sleep(ctx, leasePollInterval) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // sendAndWait sends a request and waits for its outcome. It cancels the request after a timeout.
@@ -156,9 +175,12 @@ func (r *Runner) poll(ctx context.Context, method string, c core.ChangeUpstreams
 	deadline, next := time.Now().Add(limit), method
 	backoff := retry.Backoff{Min: pollMin, Max: pollMax}
 	for attempt := 1; ; attempt++ {
+		if !r.awaitLease(ctx) {
+			return response{state: unknown}
+		}
 		resp := r.call(ctx, next, c)
 		switch {
-		case resp.state.isFinal(), ctx.Err() != nil, !r.Leads(), !time.Now().Before(deadline):
+		case resp.state.isFinal(), ctx.Err() != nil, !time.Now().Before(deadline):
 			return resp
 		case resp.missing:
 			next = method
