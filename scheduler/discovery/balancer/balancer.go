@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
@@ -56,6 +58,7 @@ type Runner struct {
 	client *http.Client
 	calls  chan struct{} // holds a token for each active call
 	wake   chan struct{}
+	lists  *semaphore.Weighted // see maxConcurrentLists
 
 	mu     sync.Mutex
 	queue  []core.ChangeUpstreams
@@ -78,7 +81,7 @@ func New(o Options) *Runner {
 	}
 	return &Runner{Options: o, client: &http.Client{Transport: o.Transport, Timeout: callTimeout},
 		calls: make(chan struct{}, maxConcurrentCalls), wake: make(chan struct{}, 1),
-		active: map[string]*context.CancelFunc{}}
+		lists: semaphore.NewWeighted(maxConcurrentLists), active: map[string]*context.CancelFunc{}}
 }
 
 // Change queues requests without blocking. A new request for a job replaces the previous one.
@@ -159,6 +162,7 @@ func (r *Runner) sendAndWait(ctx context.Context, c core.ChangeUpstreams) (done 
 	if r.URL == "" {
 		return false, "balancer.url is not set"
 	}
+	c.Delete = c.Delete && r.mayDelete(ctx, c)
 	resp := r.poll(ctx, http.MethodPost, c, c.Service.Timeout.Std())
 	if resp.state.isFinal() {
 		return resp.state == success, resp.String()

@@ -25,6 +25,12 @@ const (
 	maxListBytes = 256 << 20
 )
 
+// These errors mean that the load balancer implements another call at the list's URL.
+var (
+	errNotAList    = errors.New("the response is not a list of services")
+	errNoServiceID = errors.New("the response has a service without serviceId")
+)
+
 // listLoop periodically reports the load balancer's instances to core.
 func (r *Runner) listLoop(ctx context.Context) {
 	lastErr := ""
@@ -53,6 +59,9 @@ func (r *Runner) listLoop(ctx context.Context) {
 	}
 }
 
+// unavailableError means that the load balancer has not delivered its list, but may do so later.
+type unavailableError struct{ error }
+
 // list reads the instances of all services. Baragon responds from memory, and needs no key for it.
 func (r *Runner) list(ctx context.Context) (core.UpstreamsListed, error) {
 	u, err := url.Parse(r.URL)
@@ -70,24 +79,40 @@ func (r *Runner) list(ctx context.Context) (core.UpstreamsListed, error) {
 	req.Header.Set("User-Agent", "perigee")
 	resp, err := (&http.Client{Transport: r.Transport}).Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("GET %s: %s", u.Path, describeError(err, listTimeout))
+		return nil, unavailableError{fmt.Errorf("GET %s: %s", u.Path, describeError(err, listTimeout))}
 	}
 	defer resp.Body.Close()
+	if isTransient(resp.StatusCode) {
+		return nil, unavailableError{fmt.Errorf("GET %s: %s", u.Path, resp.Status)}
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET %s: %s", u.Path, resp.Status)
 	}
 	list, err := readList(io.LimitReader(resp.Body, maxListBytes))
-	if err != nil {
+	if errors.Is(err, errNotAList) || errors.Is(err, errNoServiceID) {
 		return nil, fmt.Errorf("GET %s: %w", u.Path, err)
 	}
+	if err != nil {
+		return nil, unavailableError{fmt.Errorf("GET %s: %w", u.Path, err)}
+	}
 	return list, nil
+}
+
+func isTransient(status int) bool {
+	isServerError := status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+	return isServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 }
 
 // readList reads the services one by one, since there may be many of other schedulers.
 func readList(body io.Reader) (core.UpstreamsListed, error) {
 	in := json.NewDecoder(body)
-	if start, err := in.Token(); err != nil || start != json.Delim('[') {
-		return nil, errors.New("the response is not a list of services")
+	start, err := in.Token()
+	isCutOff := err != nil && !errors.Is(err, io.EOF) && !errors.As(err, new(*json.SyntaxError))
+	if isCutOff {
+		return nil, fmt.Errorf("read its list of services: %w", err)
+	}
+	if start != json.Delim('[') {
+		return nil, errNotAList
 	}
 	list := core.UpstreamsListed{}
 	for in.More() {
@@ -104,7 +129,7 @@ func readList(body io.Reader) (core.UpstreamsListed, error) {
 			return nil, fmt.Errorf("read its list of services: %w", err)
 		}
 		if s.Service.ID == "" {
-			return nil, errors.New("the response has a service without serviceId")
+			return nil, errNoServiceID
 		}
 		for _, u := range s.Upstreams {
 			list[s.Service.ID] = append(list[s.Service.ID],
