@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,7 +86,7 @@ func (s *Server) answer(r *dns.Msg) *dns.Msg {
 	if !s.answerName(m, q, labels) {
 		m.Rcode = dns.RcodeNameError
 	}
-	if len(m.Answer) == 0 {
+	if len(m.Answer) == 0 && m.Rcode != dns.RcodeServerFailure {
 		soa := s.soaRecord(s.zone)
 		if _, ok := instanceNumber(labels); ok {
 			soa.Minttl = min(soa.Minttl, instanceNegativeTTL)
@@ -123,7 +124,7 @@ func (s *Server) answerName(m *dns.Msg, q dns.Question, labels []string) bool {
 	if len(rest) == 1 {
 		for i := range service.Instances {
 			if service.Instances[i].Task == rest[0] {
-				m.Answer = s.addressRecords(q, service.Instances[i:i+1])
+				m.Answer = s.addressRecords(m, q, service.Instances[i:i+1])
 				return true
 			}
 		}
@@ -137,7 +138,7 @@ func (s *Server) answerFrom(
 ) bool {
 	switch {
 	case len(rest) == 0:
-		m.Answer = s.addressRecords(q, instances)
+		m.Answer = s.addressRecords(m, q, instances)
 		return true
 	case len(rest) == 1:
 		return isProtocol(rest[0])
@@ -169,10 +170,10 @@ func sampleReady(service *discovery.Service) []discovery.Instance {
 }
 
 // addressRecords returns the address records that a query asks for, one per address of the instances' hosts.
-func (s *Server) addressRecords(q dns.Question, instances []discovery.Instance) []dns.RR {
+func (s *Server) addressRecords(m *dns.Msg, q dns.Question, instances []discovery.Instance) []dns.RR {
 	var records []dns.RR
 	seen := map[string]bool{}
-	found := s.resolveHosts(instances)
+	found := s.resolveHosts(m, hostsOf(instances))
 	for _, i := range instances {
 		for _, ip := range found[i.Host] {
 			r := s.addressRecord(q.Name, ip)
@@ -185,15 +186,25 @@ func (s *Server) addressRecords(q dns.Question, instances []discovery.Instance) 
 	return records
 }
 
-// resolveHosts returns the addresses of the instances' hosts, waiting at most resolveTimeout.
-func (s *Server) resolveHosts(instances []discovery.Instance) map[string][]net.IP {
+func hostsOf(instances []discovery.Instance) []string {
 	names := make([]string, len(instances))
 	for i := range instances {
 		names[i] = instances[i].Host
 	}
+	return names
+}
+
+// resolveHosts returns the addresses of hosts, waiting at most resolveTimeout. If none of them has an address, it marks
+// the response m as failed: resolvers would cache an empty one, and not ask another scheduler.
+func (s *Server) resolveHosts(m *dns.Msg, names []string) map[string][]net.IP {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
 	defer cancel()
-	return s.hosts.lookup(ctx, names)
+	found := s.hosts.lookup(ctx, names)
+	hasAddress := func(name string) bool { return len(found[name]) > 0 }
+	if len(names) > 0 && !slices.ContainsFunc(names, hasAddress) {
+		m.Rcode = dns.RcodeServerFailure
+	}
+	return found
 }
 
 // answerSRV answers a query for SRV records. Each instance has its own target name, whose addresses are
@@ -201,7 +212,7 @@ func (s *Server) resolveHosts(instances []discovery.Instance) map[string][]net.I
 func (s *Server) answerSRV(m *dns.Msg, q dns.Question, port string, instances []discovery.Instance) {
 	_, rest, _ := strings.Cut(q.Name, ".")
 	_, parent, _ := strings.Cut(rest, ".")
-	found := s.resolveHosts(instances)
+	found := s.resolveHosts(m, hostsOf(instances))
 	for _, i := range instances {
 		number, ok := i.Ports[port]
 		if !ok || len(found[i.Host]) == 0 {

@@ -1,7 +1,6 @@
 package nameserver
 
 import (
-	"context"
 	"crypto/sha1"
 	"encoding/base32"
 	"math/rand/v2"
@@ -99,7 +98,7 @@ func (s *Server) answerApps(m *dns.Msg, z appZone) *dns.Msg {
 		}
 		isLoaded = false
 	}
-	if !isLoaded && !exists {
+	if !isLoaded && !exists || m.Rcode == dns.RcodeServerFailure {
 		m.Rcode = dns.RcodeServerFailure
 		return m
 	}
@@ -170,7 +169,7 @@ func (s *Server) tasksNamed(name string) (tasks []discovery.AppTask, found bool)
 }
 
 // locate shuffles tasks, and returns up to maxInstances of them with the addresses that each has in a zone.
-func (s *Server) locate(tasks []discovery.AppTask, z appZone) ([]discovery.AppTask, [][]net.IP) {
+func (s *Server) locate(m *dns.Msg, tasks []discovery.AppTask, z appZone) ([]discovery.AppTask, [][]net.IP) {
 	rand.Shuffle(len(tasks), func(i, j int) { tasks[i], tasks[j] = tasks[j], tasks[i] })
 	tasks = tasks[:min(len(tasks), maxInstances)]
 	hosts := make([][]string, len(tasks))
@@ -179,9 +178,7 @@ func (s *Server) locate(tasks []discovery.AppTask, z appZone) ([]discovery.AppTa
 			hosts[i] = []string{t.Host}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
-	found, addresses := s.hosts.lookup(ctx, slices.Concat(hosts...)), make([][]net.IP, len(tasks))
+	found, addresses := s.resolveHosts(m, slices.Concat(hosts...)), make([][]net.IP, len(tasks))
 	for i := range hosts {
 		for _, host := range hosts[i] {
 			addresses[i] = append(addresses[i], found[host]...)
@@ -193,7 +190,7 @@ func (s *Server) locate(tasks []discovery.AppTask, z appZone) ([]discovery.AppTa
 // answerAppAddresses answers for the name of an app or task. As in Mesos-DNS, that exists only while a task runs.
 func (s *Server) answerAppAddresses(m *dns.Msg, z appZone, name string) (isApp, exists bool) {
 	tasks, isApp := s.tasksNamed(name)
-	_, addresses := s.locate(tasks, z)
+	_, addresses := s.locate(m, tasks, z)
 	q, seen := m.Question[0], map[string]bool{}
 	for _, ip := range slices.Concat(addresses...) {
 		r := s.addressRecord(q.Name, ip)
@@ -215,7 +212,7 @@ func (s *Server) answerAppPorts(m *dns.Msg, z appZone, name string) (isApp, exis
 	}
 	port, app, protocol := parts[1], parts[2], parts[3]
 	tasks, isApp := s.Marathon.Apps.Tasks(app)
-	tasks, addresses := s.locate(tasks, z)
+	tasks, addresses := s.locate(m, tasks, z)
 	for i := range tasks {
 		numbers := portNumbers(&tasks[i], z, port, protocol)
 		exists = exists || len(numbers) > 0
