@@ -79,12 +79,11 @@ func (h *hostCache) lookup(ctx context.Context, names []string) map[string][]net
 	for name, done := range waits {
 		select {
 		case <-done:
-			h.mu.Lock()
-			found[name] = h.entries[name].ips
-			h.mu.Unlock()
 		case <-ctx.Done():
-			return found
 		}
+		h.mu.Lock()
+		found[name] = h.entries[name].ips
+		h.mu.Unlock()
 	}
 	return found
 }

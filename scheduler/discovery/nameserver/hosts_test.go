@@ -3,8 +3,10 @@ package nameserver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,4 +68,29 @@ func TestUnresolvedHosts_FailTheQuery(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSilentHosts_HideNoOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHostCache(func(ctx context.Context, host string) ([]net.IP, error) {
+			if strings.HasPrefix(host, "silent") {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return []net.IP{net.ParseIP("10.0.0.1")}, nil
+		})
+		defer h.close()
+		var silent, others []string
+		for i := range maxLookups / 2 {
+			silent = append(silent, fmt.Sprint("silent", i))
+			others = append(others, fmt.Sprint("agent", i))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), resolveTimeout)
+		defer cancel()
+		found := h.lookup(ctx, slices.Concat(silent, others))
+		for _, name := range others {
+			require.NotEmpty(t, found[name], name)
+		}
+	})
 }
