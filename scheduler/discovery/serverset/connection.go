@@ -77,7 +77,7 @@ func (c *connection) acquireFence() error {
 		data, stat, err := c.session.Get(node)
 		if errors.Is(err, zk.ErrNoNode) {
 			if !c.leads() { // someone may have deleted a later leader's registry
-				return errDeposed
+				return errNoLease
 			}
 			if err := c.createRegistry(); err != nil {
 				return err

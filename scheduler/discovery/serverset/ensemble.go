@@ -39,6 +39,9 @@ type ensemble struct {
 // errDeposed means that a later leader holds the fence.
 var errDeposed = errors.New("another scheduler announces now")
 
+// errNoLease means that this scheduler cannot be sure that it leads. It may still renew its lease.
+var errNoLease = errors.New("the leader's lease has lapsed")
+
 // errIdle means that the ensemble is no longer needed.
 var errIdle = errors.New("no job is announced here")
 

@@ -1,12 +1,14 @@
 package serverset_test
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/discovery/serverset"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -75,6 +77,18 @@ func TestDeposedLeader(t *testing.T) {
 	second := stale.lead(1, o)
 	second.awaitLog("another scheduler announces instances now")
 	awaitMembers(t, r, chroot+"/"+web, readyAddresses(c, web)...)
+}
+
+// A leader creates a registry only with a valid lease, so it has to try again after a lapse.
+func TestLapsedLease(t *testing.T) {
+	t.Parallel()
+	o, r, chroot := options(t)
+	c := newCluster(t)
+	l := c.lead(1, serverset.Options{})
+	var isRenewed atomic.Bool
+	l.deposed = func() bool { return !isRenewed.Swap(true) }
+	at := c.start(web, c.deploy(web, &api.Announce{ServerSet: o.ZooKeeper + "/own"}, false), 0)
+	awaitMembers(t, r, chroot+"/own", at...)
 }
 
 // A cluster restored from a backup keeps its members, although its epochs start again.
