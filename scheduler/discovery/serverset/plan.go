@@ -72,7 +72,7 @@ type jobPlan struct {
 	created    int64
 	claims     []claim // one per location
 	err        error   // why its current spec is not announced
-	watchTasks bool    // more instances may have to be announced without a notification
+	watchTasks bool    // its members may change without a notification
 }
 
 // plan returns the announcements of a job. before has the previous ones. While a deploy moves a job to another
@@ -104,6 +104,7 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		if a == nil || !a.enabled || a.err != nil || len(t.Ports) == 0 || t.Proven && !a.wait {
 			continue
 		}
+		j.watchTasks = j.watchTasks || t.Proven // it may fail its readiness check without an event
 		m, ok := known.find(t, a)
 		if !ok {
 			ports := a.ports

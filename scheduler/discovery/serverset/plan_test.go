@@ -1,0 +1,37 @@
+package serverset
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// oneTask is the view of a job with one deploy and one reachable task.
+type oneTask struct {
+	View
+	deploy *record.Deploy
+	task   *record.Task
+}
+
+func (v oneTask) Job(key string) *record.Job                   { return &record.Job{Key: key, Deploy: 1} }
+func (v oneTask) Deploy(string, uint32) *record.Deploy         { return v.deploy }
+func (v oneTask) Reachable(*record.Job) ([]*record.Task, bool) { return []*record.Task{v.task}, false }
+
+// Core emits no event if a task that has yet to become ready fails its readiness check, or passes it again.
+func TestPlan_WatchesAMemberUntilItIsReady(t *testing.T) {
+	t.Parallel()
+	const job = "web/prod/shop"
+	spec, err := (&api.Spec{Job: job, Kind: api.KindService, Ports: []string{"http"},
+		Announce: &api.Announce{ServerSet: "zk://zk1/shop", Wait: true}}).Canonical()
+	require.NoError(t, err)
+	p := &planner{owner: func(string) string { return "" }, locator: new(locator), specs: map[string]*announceSpec{}}
+	for _, isReady := range []bool{false, true} {
+		task := &record.Task{Ready: isReady, Proven: !isReady, Ports: []uint32{31000}}
+		plan := p.plan(oneTask{deploy: &record.Deploy{Number: 1, Spec: spec}, task: task}, job, nil)
+		require.Len(t, plan.claims[0].members, 1)
+		require.Equal(t, !isReady, plan.watchTasks)
+	}
+}
