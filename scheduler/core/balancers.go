@@ -193,7 +193,7 @@ func (b *balancers) syncJob(j *job) {
 			b.deleteUpstreams(j)
 		}
 		return
-	case len(add)+len(remove) == 0 && same:
+	case len(add)+len(remove) == 0 && same && !j.upstreams.rec.IsFailing():
 		return
 	case j.rec.Removing && j.upstreams.rec.Failures >= maxBalancerAttempts:
 		b.emit(&record.Event{Type: "job.balancer_failed", Job: j.rec.Key, Actor: byPerigee,

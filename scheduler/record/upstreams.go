@@ -19,9 +19,7 @@ func (u *Upstreams) Rejection() string {
 const slowChange = 15_000
 
 // IsFailing reports whether a failed request has yet to be repeated successfully.
-func (u *Upstreams) IsFailing() bool {
-	return u.GetFailures() > 0 && slices.ContainsFunc(u.All, (*Upstream).GetUnsure)
-}
+func (u *Upstreams) IsFailing() bool { return u.GetFailures() > 0 }
 
 // Problem describes a failed or overdue request, beginning with "load balancer". It returns "" if there is none.
 func (u *Upstreams) Problem(now int64) string {
