@@ -234,10 +234,10 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 
 // outlastsBalancer reports whether a rollout, which may be nil, waits for as long as the load balancer refuses its
 // tasks. One that returns to other settings does not: another service may have taken its path.
-func (r *rollout) outlastsBalancer() bool {
-	if !r.isRollback() {
-		return false
-	}
-	hasNoWayBack := r.rec.Phase == phaseRollingBack || r.fallback() == nil
-	return hasNoWayBack || reflect.DeepEqual(r.deploy.class.spec.Balancer, r.fallback().class.spec.Balancer)
+func (r *rollout) outlastsBalancer() bool { return r.isRollback() && !r.triesOtherBalancerSettings() }
+
+// triesOtherBalancerSettings reports whether undoing a rollout would change the settings of its load balancer.
+func (r *rollout) triesOtherBalancerSettings() bool {
+	hasWayBack := r.rec.Phase != phaseRollingBack && r.fallback() != nil
+	return hasWayBack && !reflect.DeepEqual(r.deploy.class.spec.Balancer, r.fallback().class.spec.Balancer)
 }

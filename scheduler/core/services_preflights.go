@@ -55,12 +55,14 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 		IsRegistered: old.rec.Ready && old.mayGetRequests(),
 	}
 	problem, works := sv.runPreflights(stop, next)
+	isDeployAtFault := next.isImageGone
 	if problem == "" && stop.Needs(preflight.Balancer) && j.upstreams.rec.IsFailing() {
 		problem = "the " + j.upstreams.rec.Problem(sv.now)
+		isDeployAtFault = j.rollout != nil && j.rollout.triesOtherBalancerSettings()
 	}
 	if problem != "" {
 		obstacle := "its new task could not take over: " + problem
-		if failsAtDeadline := next.isImageGone && j.rollout != nil; !failsAtDeadline {
+		if failsAtDeadline := isDeployAtFault && j.rollout != nil; !failsAtDeadline {
 			j.dependencyWait = cmp.Or(j.dependencyWait, describeRefusal(old, obstacle))
 		}
 		return reconcile.Verdict{Obstacle: obstacle}
