@@ -219,6 +219,9 @@ func stderrLogger(o *output) func(string) {
 func watchEndpoints(ctx context.Context, o *output, follower *endpoints.Follower, w *endpoints.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	updates := make(chan []endpoints.Service)
+	if w.File != "" { // files need only the newest state, however slowly they are written
+		updates = make(chan []endpoints.Service, 1)
+	}
 	var followErr error
 	var wg sync.WaitGroup
 	wg.Go(func() {

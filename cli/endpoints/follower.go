@@ -50,8 +50,8 @@ const minReconnectDelay, maxReconnectDelay = 100 * time.Millisecond, 5 * time.Se
 
 // Run sends all services, sorted by name, whenever one of them has changed. While no scheduler is reachable, it sends
 // nothing. It returns when ctx ends, and with an error if the token is invalid or may not read a service, since retries
-// would not help.
-func (f *Follower) Run(ctx context.Context, updates chan<- []Service) error {
+// would not help. If updates has a buffer, each update replaces one that is still waiting there.
+func (f *Follower) Run(ctx context.Context, updates chan []Service) error {
 	backoff := retry.Backoff{Min: minReconnectDelay, Max: maxReconnectDelay}
 	for failures := 1; ; failures++ {
 		received, err := f.follow(ctx, updates)
@@ -72,7 +72,7 @@ func (f *Follower) Run(ctx context.Context, updates chan<- []Service) error {
 }
 
 // follow forwards the changes of one connection, and reports whether there were any.
-func (f *Follower) follow(ctx context.Context, updates chan<- []Service) (received bool, err error) {
+func (f *Follower) follow(ctx context.Context, updates chan []Service) (received bool, err error) {
 	for change, err := range f.Source.Changes(ctx, f.Selection) {
 		if err == nil {
 			err = f.apply(ctx, change)
@@ -84,6 +84,10 @@ func (f *Follower) follow(ctx context.Context, updates chan<- []Service) (receiv
 			continue
 		}
 		received = true
+		select {
+		case <-updates: // outdated
+		default:
+		}
 		select {
 		case updates <- f.services():
 		case <-ctx.Done():

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -21,17 +22,53 @@ type hosts struct {
 
 func newHosts() *hosts { return &hosts{lookUp: lookUp, last: map[string]string{}} }
 
-// maxConcurrentLookups is the maximum number of concurrent lookups.
-const maxConcurrentLookups = 32
+const (
+	// maxConcurrentLookups is the maximum number of concurrent lookups.
+	maxConcurrentLookups = 32
+	lookupTimeout        = 5 * time.Second
+)
 
-// resolve resolves names. It returns the errors for names that have never had an address.
+// lazyLookup resolves hosts on its first call, and returns the errors for those that have never had an address.
+type lazyLookup func() map[string]error
+
+// lookupFor returns a lookup of the hosts of services, which all renderings of these services can share.
+func (h *hosts) lookupFor(services []Service) lazyLookup {
+	return sync.OnceValue(func() map[string]error { return h.resolve(hostNames(services)) })
+}
+
+// hostNames returns the sorted hosts of all serving instances.
+func hostNames(services []Service) []string {
+	names := map[string]bool{}
+	for _, s := range services {
+		for _, e := range s.Endpoints {
+			names[e.Host] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// resolve resolves names. It returns the errors for names that have never had an address. It refreshes the other
+// names only until lookupTimeout has passed, so that a silent name server does not hold up changes of instances.
 func (h *hosts) resolve(names []string) map[string]error {
+	var required, cached []string
+	for _, name := range names {
+		if h.last[name] == "" {
+			required = append(required, name)
+		} else {
+			cached = append(cached, name)
+		}
+	}
+	rand.Shuffle(len(cached), func(i, j int) { cached[i], cached[j] = cached[j], cached[i] }) // each gets its turn
+	deadline := time.Now().Add(lookupTimeout)
 	unknown := map[string]error{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	sem := make(chan struct{}, maxConcurrentLookups)
-	for _, name := range names {
+	for i, name := range slices.Concat(required, cached) {
 		sem <- struct{}{}
+		if i >= len(required) && !time.Now().Before(deadline) {
+			break
+		}
 		wg.Go(func() {
 			defer func() { <-sem }()
 			ip, err := h.lookUp(name)
@@ -51,23 +88,21 @@ func (h *hosts) resolve(names []string) map[string]error {
 // resolver provides the addresses for one rendering. It resolves all hosts on first use.
 type resolver struct {
 	*hosts
-	services []Service
-	names    []string // nil before the lookup
-	unknown  map[string]error
+	lookUpAll lazyLookup
+	names     []string         // the hosts of this rendering
+	unknown   map[string]error // for some of names; nil before the lookup
 }
 
 // resolveOnce resolves the hosts of all serving instances. If none has an address, it returns an error, because
 // name resolution itself is probably broken.
 func (r *resolver) resolveOnce() error {
-	if r.names == nil {
-		names := map[string]bool{}
-		for _, s := range r.services {
-			for _, e := range s.Endpoints {
-				names[e.Host] = true
+	if r.unknown == nil {
+		r.unknown = map[string]error{}
+		for _, name := range r.names {
+			if err := r.lookUpAll()[name]; err != nil {
+				r.unknown[name] = err
 			}
 		}
-		r.names = append([]string{}, slices.Sorted(maps.Keys(names))...)
-		r.unknown = r.hosts.resolve(r.names)
 	}
 	if len(r.names) > 0 && len(r.unknown) == len(r.names) {
 		return r.unknown[r.names[0]]
@@ -137,7 +172,7 @@ func lookUp(host string) (string, error) {
 	if net.ParseIP(host) != nil {
 		return host, nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	found, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
 	if err != nil {

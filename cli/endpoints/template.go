@@ -84,11 +84,16 @@ func (t *Template) validate() error {
 
 // Render renders services. omitted names the hosts whose instances are missing because their names do not resolve.
 func (t *Template) Render(services []Service) (text []byte, omitted string, err error) {
+	return t.render(services, t.hosts.lookupFor(services))
+}
+
+// render is like Render, with a lookup that covers the hosts of services.
+func (t *Template) render(services []Service, lookup lazyLookup) (text []byte, omitted string, err error) {
 	run, err := t.t.Clone()
 	if err != nil {
 		return nil, "", fmt.Errorf("render the template: %w", err)
 	}
-	r := &resolver{hosts: t.hosts, services: services}
+	r := &resolver{hosts: t.hosts, lookUpAll: lookup, names: hostNames(services)}
 	run.Funcs(t.functions(r))
 	var b bytes.Buffer
 	if err := run.Execute(&b, struct{ Services []Service }{services}); err != nil {

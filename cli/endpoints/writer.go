@@ -135,8 +135,9 @@ func (w *Writer) write() error {
 func (w *Writer) writeAll() (messages []string, omitted string, err error) {
 	var errs []error
 	files := w.files()
+	lookup := w.Template.hosts.lookupFor(w.services)
 	for _, file := range slices.Sorted(maps.Keys(files)) {
-		text, left, err := w.Template.Render(files[file])
+		text, left, err := w.Template.render(files[file], lookup)
 		omitted = cmp.Or(omitted, left)
 		changed := false
 		if err == nil {
