@@ -79,7 +79,10 @@ func (rn *runs) handleTaskEnd(t *task) {
 	r := t.run
 	rec := rn.editRun(r)
 	r.task = nil
-	rn.recordMemoryUsage(t)
+	moreMemory := rn.retryMemory(t) // before the task's usage changes the estimate
+	if moreMemory == 0 {
+		rn.recordMemoryUsage(t)
+	}
 	isBefore := r.awaitingRollout() != nil
 	wasLaunched := t.rec.Agent != ""
 	if wasLaunched && rec.Parent.GetHasTeardowns() {
@@ -104,7 +107,8 @@ func (rn *runs) handleTaskEnd(t *task) {
 		rn.endRun(r, runCancelled, rec.Reason)
 	case t.wasInterrupted() && !(isBefore && t.mayHaveStarted()):
 		rn.startAttempt(r, t)
-	case !isBefore && rn.retryWithMoreMemory(r, t):
+	case !isBefore && moreMemory != 0:
+		rn.retryWithMoreMemory(r, t, moreMemory)
 	default:
 		rec.Failures++
 		if rec.Failures > rec.Retries {

@@ -96,7 +96,7 @@ func (r *run) learnedMemory(auto *api.AutoMemory, first api.Bytes) api.Bytes {
 // recordMemoryUsage adds a task's memory usage to the estimate for its run.
 func (rn *runs) recordMemoryUsage(t *task) {
 	auto := t.class.autoMemoryOf(t.run)
-	if auto == nil || t.rec.State != taskFinished && t.rec.State != taskFailed || retryMemory(t) != 0 {
+	if auto == nil || t.rec.State != taskFinished && t.rec.State != taskFailed {
 		return
 	}
 	used := (t.rec.UsedMemory + 1023) / 1024
@@ -125,28 +125,43 @@ func understatesMemory(t *task, auto *api.AutoMemory, used uint32) bool {
 	return t.rec.State == taskFailed && auto.After(api.Bytes(used)*api.MiB) < learned
 }
 
-// retryWithMoreMemory retries an out-of-memory run once with more memory, and reports whether it did. That does not
-// count as a failure of the run: the estimate was too low.
-func (rn *runs) retryWithMoreMemory(r *run, t *task) bool {
-	more := retryMemory(t)
-	if more == 0 {
-		return false
-	}
+// retryWithMoreMemory retries an out-of-memory run with more memory. That does not count as a failure of the run: the
+// estimate was too low.
+func (rn *runs) retryWithMoreMemory(r *run, t *task, more api.Bytes) {
 	rec := rn.editRun(r)
 	rec.Memory = toMiB(more)
 	rec.Reason = r.memoryNote()
 	rn.emitRunEvent(r, "run.more_memory")
 	rn.startAttempt(r, t)
-	return true
 }
 
 // retryMemory returns the memory with which to retry the run of an ended task, 0 for no such retry.
-func retryMemory(t *task) api.Bytes {
+func (rn *runs) retryMemory(t *task) api.Bytes {
 	auto := t.class.autoMemoryOf(t.run)
-	if auto == nil || t.run.rec.Memory != 0 || !isOutOfMemory(t.rec) {
+	if auto == nil || !isOutOfMemory(t.rec) {
 		return 0
 	}
-	return auto.More(memoryLimit(t))
+	more := auto.More(memoryLimit(t))
+	lastRetry := api.Bytes(t.run.rec.Memory) * api.MiB
+	if lastRetry != 0 {
+		more = t.run.fallbackMemory(auto, t.class.spec.Needs().Memory)
+	}
+	if more <= max(memoryLimit(t), lastRetry) {
+		return 0
+	}
+	return more
+}
+
+// fallbackMemory returns the memory for a run whose estimate was far too low, as it is after a cache hit. That is as
+// much as a run without predecessors gets for its retry, or as the largest of the earlier runs calls for.
+func (r *run) fallbackMemory(auto *api.AutoMemory, first api.Bytes) api.Bytes {
+	memory := max(first, auto.More(first))
+	if e := r.job.estimates.byKey[estimateKey(auto, r.binding().all())]; e != nil {
+		for _, used := range e.rec.Memory {
+			memory = max(memory, auto.After(api.Bytes(used)*api.MiB))
+		}
+	}
+	return memory
 }
 
 // memoryNote returns a note that a run was retried with more memory, "" if it was not.

@@ -1,7 +1,10 @@
 package core
 
 import (
+	"fmt"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,4 +46,64 @@ func TestAutoMemory_RunningOutOfMemoryDoesNotLowerTheEstimate(t *testing.T) {
 
 	w.play("update abcd-000004 FINISHED used=800", "update abcd-000007"+outOfMemory)
 	require.Contains(t, w.play(run, offer), " mem 1024 ")
+}
+
+// autoMemoryWorld has a job with `memory: auto`, and plays its runs one at a time.
+type autoMemoryWorld struct {
+	*world
+	t     *testing.T
+	offer string
+}
+
+func newAutoMemoryWorld(t *testing.T, agentMiB string) autoMemoryWorld {
+	w := newWorld(t)
+	w.play("lead", "agents a1 cpus=4 mem="+agentMiB,
+		`put {"job":"ci/prod/test","kind":"batch","resources":{"cpus":1,"memory":"1GiB"},"auto_memory":{}}`)
+	return autoMemoryWorld{w, t, "offer a1 cpus=4 mem=" + agentMiB}
+}
+
+// run plays a run that needs some MiB. It returns the MiB of each attempt, and whether the run has succeeded.
+func (w autoMemoryWorld) run(needs int) (attempts []int, succeeded bool) {
+	w.play("run ci/prod/test")
+	for {
+		out := w.play(w.offer)
+		launch := regexp.MustCompile(`LAUNCH (\S+) .* mem (\d+) `).FindStringSubmatch(out)
+		require.NotNil(w.t, launch, "after attempts with %v MiB: %s", attempts, w.play("pending"))
+		memory, err := strconv.Atoi(launch[2])
+		require.NoError(w.t, err)
+		attempts = append(attempts, memory)
+		if memory >= needs {
+			w.play(fmt.Sprintf("update %s FINISHED used=%d", launch[1], needs))
+			return attempts, true
+		}
+		out = w.play("update " + launch[1] + " FAILED by=agent reason=CONTAINER_LIMITATION_MEMORY Limit exceeded")
+		if strings.Contains(out, "run.failed") {
+			return attempts, false
+		}
+	}
+}
+
+func TestAutoMemory_RunRecoversFromASmallEstimate(t *testing.T) {
+	t.Parallel()
+	const cacheHit = 5
+	for name, c := range map[string]struct {
+		earlier   []int
+		needs     int
+		attempts  []int
+		succeeded bool
+	}{
+		"twice as much suffices": {[]int{cacheHit}, 100, []int{64, 128}, true},
+		"as much as a first run": {[]int{cacheHit}, 1500, []int{64, 128, 2048}, true},
+		"as much as an outlier":  {[]int{2000, cacheHit}, 2400, []int{64, 128, 2560}, true},
+		"more than any run":      {[]int{cacheHit}, 3000, []int{64, 128, 2048}, false},
+		"a first run":            {nil, 3000, []int{1024, 2048}, false},
+	} {
+		w := newAutoMemoryWorld(t, "16384")
+		for _, used := range c.earlier {
+			w.run(used)
+		}
+		attempts, succeeded := w.run(c.needs)
+		require.Equal(t, c.attempts, attempts, name)
+		require.Equal(t, c.succeeded, succeeded, name)
+	}
 }
