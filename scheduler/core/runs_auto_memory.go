@@ -146,6 +146,7 @@ func (rn *runs) retryMemory(t *task) api.Bytes {
 	if lastRetry != 0 {
 		more = t.run.fallbackMemory(auto, t.class.spec.Needs().Memory)
 	}
+	more = rn.placeableMemory(t.class, t.rec, more)
 	if more <= max(memoryLimit(t), lastRetry) {
 		return 0
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 func TestAutoMemory_FailuresOnlyRaiseTheEstimate(t *testing.T) {
@@ -106,4 +108,32 @@ func TestAutoMemory_RunRecoversFromASmallEstimate(t *testing.T) {
 		require.Equal(t, c.attempts, attempts, name)
 		require.Equal(t, c.succeeded, succeeded, name)
 	}
+}
+
+func TestAutoMemory_StaysWithinTheLargestAgent(t *testing.T) {
+	t.Parallel()
+	w := newAutoMemoryWorld(t, "1900")
+	attempts, succeeded := w.run(1700)
+	require.Equal(t, []int{1024, 1792}, attempts, "twice as much does not fit")
+	require.True(t, succeeded)
+
+	attempts, succeeded = w.run(5000)
+	require.Equal(t, []int{1792}, attempts, "neither the margin nor a retry fits")
+	require.False(t, succeeded)
+
+	w.play("agents a1 cpus=4 mem=1900; a2 cpus=4 mem=8192")
+	w.offer = "offer a2 cpus=4 mem=8192"
+	attempts, succeeded = w.run(5000)
+	require.Equal(t, []int{2560, 5120}, attempts, "with a larger agent")
+	require.True(t, succeeded)
+}
+
+func TestAutoMemory_StaysWithinTheQuota(t *testing.T) {
+	t.Parallel()
+	w := newAutoMemoryWorld(t, "16384")
+	limit := &record.Allowance{Memory: new(int64(1900 * 1000))}
+	w.request(SetQuota{Team: "ci", Production: limit, Other: limit})
+	attempts, succeeded := w.run(1700)
+	require.Equal(t, []int{1024, 1792}, attempts)
+	require.True(t, succeeded)
 }

@@ -96,6 +96,42 @@ func (cl *class) setResources(rec *record.Task, r *run) {
 	}
 }
 
+// limitEstimate lowers the estimated memory of a pending task to an amount that can be placed. r is nil for a service.
+func (s *state) limitEstimate(cl *class, rec *record.Task, r *run) {
+	if cl.autoMemoryOf(r) != nil {
+		rec.Memory = toMiB(s.placeableMemory(cl, rec, api.Bytes(rec.Memory)*api.MiB))
+	}
+}
+
+// placeableMemory returns wanted, unless no agent or the team's quota could ever hold a task with that much memory. It
+// then returns the largest rounded amount that they can, but no less than the spec's.
+func (s *state) placeableMemory(cl *class, rec *record.Task, wanted api.Bytes) api.Bytes {
+	var sizes []api.Bytes // ascending
+	for size := cl.spec.Needs().Memory; size < wanted; size = api.RoundMemory(size + api.MiB) {
+		sizes = append(sizes, size)
+	}
+	if len(sizes) == 0 {
+		return wanted
+	}
+	sizes = append(sizes, wanted)
+	requests := make([]placement.Amounts, len(sizes))
+	for i, size := range sizes {
+		requests[i] = placement.RequestsOf(cl.spec, rec)
+		requests[i].Memory = int64(toMiB(size)) * 1000
+	}
+	fitting := len(sizes)
+	if i, _ := s.placer.FirstOversized(cl.placing, requests); i >= 0 {
+		fitting = i
+	}
+	for fitting > 0 && !cl.placing.Budget.Admits(requests[fitting-1]) {
+		fitting--
+	}
+	if fitting == 0 { // the estimate is not the obstacle
+		return wanted
+	}
+	return sizes[fitting-1]
+}
+
 // acquireSize gives a live task the placement class for its size.
 func (t *task) acquireSize() {
 	t.sized = nil

@@ -159,6 +159,7 @@ func (rn *runs) moveTask(t *task, cl *class, priority int32) {
 	rec := rn.editTask(t)
 	rec.Deploy, rec.Priority = cl.deploy.rec.Number, rn.priority(t.job, priority)
 	cl.setResources(rec, t.run)
+	rn.limitEstimate(cl, rec, t.run)
 	t.acquireSize()
 	rn.offers.enqueue(t)
 	rn.placer.KeepAge(t, age)

@@ -37,6 +37,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	rec.CreatedAt = ts.now
 	rec.State = taskPending
 	cl.setResources(rec, r)
+	ts.limitEstimate(cl, rec, r)
 	t := &task{entry: entryOf(rec), job: cl.job, class: cl, run: r}
 	ts.taskByID[rec.Id] = t
 	create(&ts.ledger, &t.entry, record.TaskKey(rec.Id))
