@@ -169,6 +169,8 @@ func (s runHandlers) prepareRerun(ctx context.Context, reader *chainReader, job 
 		if run.Group != earlier.Group {
 			run.MaxParallel = 0 // the rerun is no longer in the backfill
 		}
+	} else if err := reader.groups.replaceFailedRerun(ctx, run, earlier); err != nil {
+		return nil, err
 	}
 	if err := budget.Add(*run, tasks); err != nil {
 		return nil, invalidInput(location, id, "%v", err)
