@@ -109,6 +109,7 @@ func (a *app) client() (*client.Client, error) {
 		client.WithCopyProgress(a.printCopyProgress),
 		client.WithHTTPClient(conn.http), client.WithUserAgent("perigee/"+build.Version), client.WithText(sanitize),
 		client.WithLost(func(err error) {
+			a.warnHistoryUnavailable(err)
 			if a.onDisconnect != nil {
 				a.onDisconnect(err)
 			}

@@ -42,6 +42,9 @@ func (r *fakeAPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	}
 	response, ok := r.responses[q.Method+" "+q.URL.Path]
 	r.mu.Unlock()
+	if respond, isComputed := response.(func(*http.Request) any); isComputed {
+		response = respond(q)
+	}
 	if !ok {
 		response = &api.Problem{Status: http.StatusNotFound, Detail: "there is no " + q.URL.Path}
 	}

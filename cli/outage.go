@@ -2,11 +2,13 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
@@ -19,6 +21,7 @@ type outages struct {
 	mu           sync.Mutex
 	isLeaderless bool
 	mesosWarning string // the last one
+	lacksHistory bool   // a stream has had to wait for it
 	// isFollowing is set by the commands that reconnect forever and have no other way to show that.
 	isFollowing bool
 	lostAt      time.Time // of the first request in a row that has reached no scheduler; zero if the last one has
@@ -49,6 +52,20 @@ func (a *app) warnMesosAway(warning string) {
 	if warning != a.outages.mesosWarning {
 		a.outages.mesosWarning = warning
 		a.warn(warning)
+	}
+}
+
+// warnHistoryUnavailable warns once if err says that a stream cannot begin without history.
+func (a *app) warnHistoryUnavailable(err error) {
+	p, ok := errors.AsType[*api.Problem](err)
+	if !ok || p.Type != "urn:perigee:history-unavailable" {
+		return
+	}
+	a.outages.mu.Lock()
+	defer a.outages.mu.Unlock()
+	if !a.outages.lacksHistory {
+		a.outages.lacksHistory = true
+		a.warn("waiting for the history, which may have more runs of the group: " + p.Detail)
 	}
 }
 

@@ -92,7 +92,8 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 		a.warn("--each: skipped " + english.Count(skipped, "row") + " without values")
 	}
 	normalizeFloats(ctx, c, job, rows)
-	if run.Group == "" {
+	isNewGroup := run.Group == ""
+	if isNewGroup {
 		run.Group = defaultRunGroupName(a.now())
 	}
 	runs := make([]api.NewRun, len(rows))
@@ -111,7 +112,11 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	if err != nil {
 		return locateRows(err, rows, len(ids))
 	}
-	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
+	watch := newRunGroupWatch(a.output, c, job, run.Group)
+	if isNewGroup {
+		watch.members = ids
+	}
+	err = watch.reportStarted(ctx, ids, f.wait)
 	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
 }

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -29,6 +32,9 @@ type runGroupWatch struct {
 	succeeded    map[string]bool // by ID
 	total        int             // most runs that the group was known to have
 	first        *api.Run        // the first that ended
+	seen         map[string]bool // IDs of the runs that have ended
+	// The IDs of all runs, if the command has named the group itself. Otherwise history may have more.
+	members []string
 	// Parameters with the same value in all runs seen so far, nil until there are several.
 	common map[string]string
 }
@@ -37,7 +43,8 @@ type runGroupWatch struct {
 const progressInterval = 30 * time.Second
 
 func newRunGroupWatch(o *output, c *client.Client, job, group string) *runGroupWatch {
-	return &runGroupWatch{output: o, client: c, job: job, group: group, succeeded: map[string]bool{}}
+	return &runGroupWatch{output: o, client: c, job: job, group: group,
+		succeeded: map[string]bool{}, seen: map[string]bool{}}
 }
 
 // reportStarted prints the runs that have started or, if wait is set, follows their group.
@@ -58,26 +65,52 @@ func (w *runGroupWatch) follow(ctx context.Context) error {
 	w.screen, w.began, w.printed = newScreen(w.output), w.now(), w.now()
 	defer w.screen.close()
 	defer watchMesos(ctx, w.client, w.job)()
-	for g, err := range w.client.FollowRunGroup(ctx, w.job, w.group) {
+	g, err := w.awaitEnd(ctx, w.client.FollowLiveRunGroup(ctx, w.job, w.group))
+	isOldScheduler := rejectsField(err, "query.allow_live_only")
+	if isOldScheduler || err == nil && w.needsHistory(g) {
+		g, err = w.awaitEnd(ctx, w.client.FollowRunGroup(ctx, w.job, w.group))
+	}
+	if err != nil {
+		return err
+	}
+	w.screen.close()
+	return w.reportOutcome(g)
+}
+
+// needsHistory reports whether a group that has ended may have failures that only history knows.
+func (w *runGroupWatch) needsHistory(g *api.RunGroup) bool {
+	hasFailed := g.Runs.Succeeded < g.Runs.Total
+	if !g.LiveOnly || hasFailed {
+		return false
+	}
+	return len(w.members) == 0 || slices.ContainsFunc(w.members, func(id string) bool { return !w.succeeded[id] })
+}
+
+// awaitEnd prints the states of the group, and returns the last one.
+func (w *runGroupWatch) awaitEnd(ctx context.Context, states iter.Seq2[*api.RunGroup, error]) (*api.RunGroup, error) {
+	for g, err := range states {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for i := range g.Ended {
 			if err := w.handleEnded(&g.Ended[i]); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		w.total = max(w.total, g.Runs.Total)
 		w.printProgress(g)
 		if g.EndedAt != nil {
-			w.screen.close()
-			return w.reportOutcome(g)
+			return g, nil
 		}
 	}
-	return ctx.Err()
+	return nil, cmp.Or(ctx.Err(), io.ErrUnexpectedEOF)
 }
 
 func (w *runGroupWatch) handleEnded(r *api.Run) error {
+	if w.seen[r.ID] {
+		return nil
+	}
+	w.seen[r.ID] = true
 	if w.isJSON() {
 		if err := w.printJSONLine(r); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 )
 
 func TestRunGroup_ExpiredRunsAreNotSuccesses(t *testing.T) {
@@ -127,5 +129,50 @@ func TestRunGroup_RerunDuringTheWatchReplacesTheFailure(t *testing.T) {
 				Ended: []api.Run{{ID: "rerun", State: c.rerun, RerunOf: "flaky"}, {ID: "slow", State: "succeeded"}}})
 		require.Contains(t, printed, c.want)
 		require.Equal(t, c.code, code)
+	}
+}
+
+func TestRunGroup_WhileHistoryIsDown(t *testing.T) { bubble.Run(t, testRunGroup_WhileHistoryIsDown) }
+func testRunGroup_WhileHistoryIsDown(t *testing.T) {
+	now := time.Now()
+	ended := func(runs api.RunCounts, listed ...api.Run) []*api.RunGroup {
+		return []*api.RunGroup{{Runs: runs, Ended: listed, LiveOnly: true, CreatedAt: now, EndedAt: &now}}
+	}
+	own := api.Run{ID: "own", State: "succeeded"}
+	succeeded := ended(api.RunCounts{Total: 1, Succeeded: 1}, own)
+	failed := ended(api.RunCounts{Total: 1, Failed: 1}, api.Run{ID: "own", State: "failed"})
+	ownExpired := ended(api.RunCounts{Total: 1, Succeeded: 1}, api.Run{ID: "other", State: "succeeded"})
+	withEarlier := ended(api.RunCounts{Total: 2, Succeeded: 1, Failed: 1}, api.Run{ID: "old", State: "failed"}, own)
+	down := &api.Problem{Status: http.StatusServiceUnavailable, Type: "urn:perigee:history-unavailable",
+		Detail: "the database is down"}
+	tooOld := &api.Problem{Status: http.StatusUnprocessableEntity,
+		Errors: []api.ProblemField{{Location: "query.allow_live_only"}}}
+	const waits = "warning: waiting for the history"
+	for name, c := range map[string]struct {
+		group          string
+		live, complete any
+		want           string
+		succeeds       bool
+	}{
+		"a new group":             {"", succeeded, down, "All 1 run", true},
+		"its own run has expired": {"", ownExpired, down, waits, false},
+		"a failure":               {"b", failed, down, "1 of 1 run of web/devel/hello did not succeed", false},
+		"a name that may be old":  {"b", succeeded, down, waits, false},
+		"history is back":         {"b", succeeded, withEarlier, "1 of 2 runs of web/devel/hello did not", false},
+		"an older scheduler":      {"b", tooOld, succeeded, "All 1 run", true},
+	} {
+		scheduler := newFakeAPI(t, map[string]any{
+			"POST " + helloPath + "/runs": &api.Written{Runs: []string{own.ID}},
+			"GET " + helloPath + "/run-groups/events": func(r *http.Request) any {
+				if r.URL.Query().Has("allow_live_only") {
+					return c.live
+				}
+				return c.complete
+			},
+		})
+		code, out, errs := scheduler.run("run", "web/devel/hello", "--each", file(t, "n\n1\n"), "--group="+c.group,
+			"--wait", "--timeout", "1m")
+		require.Contains(t, out+errs, c.want, name)
+		require.Equal(t, c.succeeds, code == 0, name)
 	}
 }

@@ -33,9 +33,19 @@ func (c *Client) RunGroup(ctx context.Context, job, group string) (*api.RunGroup
 // FollowRunGroup yields the progress of a group of runs, now and after each change, until all runs have ended. Each
 // run that has ended is in Ended once. It reconnects after lost connections and failovers.
 func (c *Client) FollowRunGroup(ctx context.Context, job, group string) iter.Seq2[*api.RunGroup, error] {
+	return c.followRunGroup(ctx, job, url.Values{"group": {group}})
+}
+
+// FollowLiveRunGroup is like FollowRunGroup, but does not wait while history cannot be read. It then yields states with
+// LiveOnly, which may lack failures. Older schedulers reject the request because of query.allow_live_only.
+func (c *Client) FollowLiveRunGroup(ctx context.Context, job, group string) iter.Seq2[*api.RunGroup, error] {
+	return c.followRunGroup(ctx, job, url.Values{"group": {group}, "allow_live_only": {"true"}})
+}
+
+func (c *Client) followRunGroup(ctx context.Context, job string, query url.Values) iter.Seq2[*api.RunGroup, error] {
 	return func(yield func(*api.RunGroup, error) bool) {
 		seen := map[string]bool{}
-		rest := runGroupsPath + "/events?" + url.Values{"group": {group}}.Encode()
+		rest := runGroupsPath + "/events?" + query.Encode()
 		for g, err := range follow(ctx, c, job, rest, func(g *api.RunGroup) bool { return g.EndedAt != nil }) {
 			if err == nil {
 				g.Ended = slices.DeleteFunc(g.Ended, func(r api.Run) bool { return seen[r.ID] })

@@ -20,8 +20,8 @@ type runGroupHandlers struct{ *handlerDeps }
 
 // loadGroup returns a group with all its runs, both live and archived.
 func (s runGroupHandlers) loadGroup(ctx context.Context, v *engine.View, job, name string) (*runGroup, error) {
-	g := &runGroup{job: job, name: name, runs: map[string]*record.Run{}, reported: map[string]bool{},
-		shared: map[string]*record.SharedParameters{}, expired: map[string]uint64{}, archived: s.History != nil}
+	g := newRunGroup(job, name)
+	g.archived = s.History != nil
 	f := api.HistoryFilter{Job: job, Group: name, Limit: 1000}
 	values := map[string]string{}
 	for more := s.History != nil; more; {
@@ -111,6 +111,8 @@ type followRunGroupInput struct {
 	JobPath
 	ReadParams
 	Group string `query:"group" required:"true" maxLength:"255" doc:"Group to follow"`
+
+	AllowLiveOnly bool `query:"allow_live_only" doc:"If history cannot be read, count only the runs in the live state"`
 }
 
 // minGroupInterval is the shortest interval between two events about a group, and groupPollInterval the longest, if
@@ -121,6 +123,13 @@ func (s runGroupHandlers) follow(
 	ctx context.Context, v *engine.View, in *followRunGroupInput,
 ) (*huma.StreamResponse, error) {
 	g, err := s.loadGroup(ctx, v, in.key(), in.Group)
+	if err != nil && in.AllowLiveOnly {
+		g = newRunGroup(in.key(), in.Group)
+		g.refresh(v)
+		if len(g.runs) > 0 {
+			err = nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,11 @@ type runGroup struct {
 	isScanned bool
 }
 
+func newRunGroup(job, name string) *runGroup {
+	return &runGroup{job: job, name: name, runs: map[string]*record.Run{}, reported: map[string]bool{},
+		shared: map[string]*record.SharedParameters{}, expired: map[string]uint64{}}
+}
+
 func (g *runGroup) add(r *record.Run) {
 	g.runs[r.Id], g.isBackfill = r, g.isBackfill || r.Instant != 0
 	if g.first == "" || r.Id < g.first {

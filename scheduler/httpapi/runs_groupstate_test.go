@@ -2,8 +2,10 @@ package httpapi_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +20,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal/memory"
 )
 
@@ -163,4 +166,38 @@ func testRunGroup_StreamsRunsWithLargeParameters(t *testing.T) {
 	cancelled, err := w.UnsuccessfulRuns(soon, job, "b")
 	require.NoError(t, err)
 	require.Equal(t, runs, len(cancelled))
+}
+
+// unreadableHistory fails to list runs.
+type unreadableHistory struct{ httpapi.History }
+
+func (unreadableHistory) Runs(context.Context, api.HistoryFilter) ([]*record.Run, string, error) {
+	return nil, "", errors.New("the database is down")
+}
+
+func TestRunGroup_StreamsLiveRunsOnRequestWhileHistoryIsDown(t *testing.T) {
+	bubble.Run(t, testRunGroup_StreamsLiveRunsOnRequestWhileHistoryIsDown)
+}
+func testRunGroup_StreamsLiveRunsOnRequestWhileHistoryIsDown(t *testing.T) {
+	const job = "ci/prod/test"
+	w := begin(t, withHistory, func(w *world) { w.options.History = unreadableHistory{w.options.History} })
+	w.put(job, batch)
+	started, err := w.StartRuns(ctx, job, []api.NewRun{{Group: "b"}}, client.WriteOptions{})
+	require.NoError(t, err)
+	w.awaitRunning(job, 1)
+	w.end(w.taskOf(job, started.Runs[0]), 0)
+
+	soon, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var last *api.RunGroup
+	for last, err = range w.FollowLiveRunGroup(soon, job, "b") {
+		require.NoError(t, err)
+	}
+	require.Equal(t, api.RunCounts{Total: 1, Succeeded: 1}, last.Runs)
+	require.True(t, last.LiveOnly)
+
+	for _, query := range []string{"group=b", "group=expired&allow_live_only=true"} {
+		p := w.do("GET", "/v1/jobs/"+job+"/run-groups/events?"+query, "").problem(http.StatusServiceUnavailable)
+		require.Equal(t, "urn:perigee:history-unavailable", p.Type, query)
+	}
 }
