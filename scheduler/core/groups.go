@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -187,14 +188,15 @@ func (gs *groups) redeployMember(g *deployGroup, m *record.GroupMember, j *job) 
 	}
 	gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
 		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor,
-		&record.Rollout{})
+		&record.Rollout{PromotedFully: true}) // like the reversal of a deploy, it has no bake, gate or promotion
 	gs.restoreScale(j, m.InstancesBefore, m.ScaleBefore, g.rec.Actor)
-	if j.rollout != nil {
-		r := gs.editRollout(j.rollout)
-		r.InstancesChanged, r.ScaleBefore = false, nil
-	}
 	m.Rollback = j.rec.Deploy
 	gs.editDeploy(j.target()).Group = g.rec.Id
+	if r := j.rollout; r != nil {
+		rec := gs.editRollout(r)
+		rec.InstancesChanged, rec.ScaleBefore = false, nil
+		r.policy = steps.PolicyOf(r.deploy.class.spec, r.deploy.rec, rec) // which depends on the deploy's group
+	}
 	return ""
 }
 

@@ -163,3 +163,24 @@ func TestGroup_DowngradesDataIfItIsCancelled(t *testing.T) {
 	require.Equal(t, deployRolledBack, c.lastGroup().State, c.lastGroup().Reason)
 	require.Equal(t, []uint32{3, 3, 3}, c.servedDeploys(database))
 }
+
+func TestGroup_RollsBackWithoutTheConditionsOfTheOldSpec(t *testing.T) {
+	const canary = `"strategy":"canary","steps":[{"instances":1,%s}]`
+	for name, update := range map[string]string{
+		"manual": fmt.Sprintf(canary, `"manual":true`),
+		"bake":   fmt.Sprintf(canary, `"bake":"1h"`),
+		"gate":   fmt.Sprintf(canary, `"checks":{"gate":{"url":"https://gate.example.com"}}`),
+		"pulse":  `"pulse":"1m"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newStorageCluster(t, 2)
+			c.must(c.put("service", firstMember, 1, `"instances":3,"ready":{"after":"50s"},"update":{`+update+`}`))
+			c.run(60)
+			require.Equal(t, deploySucceeded, c.latestOf(firstMember).State)
+			c.must(groupOf(c.service(firstMember, 2, `"instances":3`), c.service(lastMember, 1, fitsNoAgent)))
+			c.run(20 * 60)
+			require.Equal(t, deployRolledBack, c.lastGroup().State, c.lastGroup().Reason)
+			require.Equal(t, []uint32{3, 3, 3}, c.servedDeploys(firstMember))
+		})
+	}
+}

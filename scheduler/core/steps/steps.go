@@ -24,11 +24,16 @@ type Policy struct {
 }
 
 // PolicyOf returns the policy of a deploy. The spec must have its defaults. The policy follows it, except
-// in bounces, in changes in place, where nothing runs yet, and after a version that allows no overlap.
+// in bounces, in changes in place, where nothing runs yet, after a version that allows no overlap, and in the rollback
+// of a group.
 func PolicyOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *Policy {
 	u := updateOf(spec, d, rec)
 	if rec.StopsFirst {
 		inheritStopFirst(u)
+	}
+	isGroupRollback := d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && d.Group != ""
+	if isGroupRollback { // no build system has started it, so none sends pulses
+		u.Pulse = 0
 	}
 	return &Policy{Update: u, spec: spec, first: d.From == 0}
 }
