@@ -119,6 +119,9 @@ func (ds *deploys) submitJob(op PutJob, by string) (Result, *Error) {
 		if err := ds.checkRedeploy(key, op.RedeployOf); err != nil {
 			return Result{}, err
 		}
+		if err := ds.jobByKey[key].rejectRolledBackImages(op.Job.Spec()); err != nil {
+			return Result{}, err
+		}
 		op.keepsInstances = op.Job.Spec().Instances != nil
 	}
 	next := ds.nextIntent(key, intent.Deploy, by)

@@ -2,11 +2,13 @@ package core
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -34,4 +36,45 @@ func TestRedeploy_SkipsAFailedSecret(t *testing.T) {
 	moved := bytes.Replace(w.service().target().rec.Spec, []byte(`"two"`), []byte(`"moved"`), 1)
 	w.must(PutJob{Job: w.job(moved), RedeployOf: w.service().rec.Deploy})
 	w.requireRuns("moved", 1)
+}
+
+func TestRedeploy_RepeatsNoImageThatWasRolledBack(t *testing.T) {
+	const isRejected = "example.com/site:latest still points to the image of deploy 2, which was rolled back"
+	build := func(c *storageCluster, number int, fields ...string) PutJob {
+		image := fmt.Sprintf(`"image":"example.com/site:latest@sha256:%064d"`, number)
+		return c.put("service", frontend, 1, append(fields, image, `"ready":{"after":"1m"}`)...)
+	}
+	start := func(t *testing.T) *storageCluster {
+		c := newStorageCluster(t, 1)
+		for _, a := range c.agents {
+			c.play(ImageSupport{a.name: {Mesos: placement.Support{Run: true}}})
+		}
+		c.must(build(c, 1))
+		c.run(120)
+		return c
+	}
+	redeploy := func(c *storageCluster, number int) (problem string) {
+		op := build(c, number)
+		op.RedeployOf = c.jobRecord(frontend).Deploy
+		return c.try(op)
+	}
+	for name, seconds := range map[string]int{"during its deploy": 0, "after its deploy": 120} {
+		t.Run(name, func(t *testing.T) {
+			c := start(t)
+			c.must(build(c, 2))
+			c.run(seconds)
+			c.must(RollBack{Job: frontend})
+			c.run(120)
+			require.Contains(t, redeploy(c, 2), isRejected)
+			require.Empty(t, redeploy(c, 1))
+			require.Empty(t, redeploy(c, 3))
+		})
+	}
+	t.Run("a failed deploy is retried", func(t *testing.T) {
+		c := start(t)
+		c.must(build(c, 2, fitsNoAgent))
+		c.run(11 * 60)
+		require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+		require.Empty(t, redeploy(c, 2))
+	})
 }
