@@ -24,6 +24,7 @@ func (r *restorer) warnOfLosses(inc core.Restoration, now time.Time) {
 		r.warnOfLeftVolumes()
 	} else {
 		r.warnOfVolumes(later)
+		r.warnOfDowngrades(later)
 	}
 	r.warnOfRuns(later)
 	r.warnOfStoppedRuns()
