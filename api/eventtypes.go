@@ -134,7 +134,7 @@ var runEvents = kindTable{
 			example: exampleReason("stays on deploy 1: its parameters do not fit deploy 2: " +
 				"parameters.to is not known: etl/prod/load has no parameters")},
 		{name: "more_memory", doc: "An attempt ran out of memory that earlier runs did not need, " +
-			"and the run is retried with more. This does not count as a failure.", always: "task attempt reason",
+			"and the run is retried once with more. This does not count as a failure.", always: "task attempt reason",
 			example: exampleReason("repeated with 768MiB, because it ran out of memory with less")},
 		{name: "cancelling", doc: "The run will be cancelled as soon as its task has ended.",
 			always:  "task attempt reason",

@@ -135,34 +135,17 @@ func (rn *runs) retryWithMoreMemory(r *run, t *task, more api.Bytes) {
 	rn.startAttempt(r, t)
 }
 
-// retryMemory returns the memory with which to retry the run of an ended task, 0 for no such retry.
+// retryMemory returns the memory with which to retry the run of an ended task, 0 for no such retry. A run gets one.
 func (rn *runs) retryMemory(t *task) api.Bytes {
 	auto := t.class.autoMemoryOf(t.run)
-	if auto == nil || !isOutOfMemory(t.rec) {
+	if auto == nil || t.run.rec.Memory != 0 || !isOutOfMemory(t.rec) {
 		return 0
 	}
-	more := auto.More(memoryLimit(t))
-	lastRetry := api.Bytes(t.run.rec.Memory) * api.MiB
-	if lastRetry != 0 {
-		more = t.run.fallbackMemory(auto, t.class.spec.Needs().Memory)
-	}
-	more = rn.placeableMemory(t.class, t.rec, more)
-	if more <= max(memoryLimit(t), lastRetry) {
+	more := rn.placeableMemory(t.class, t.rec, auto.More(memoryLimit(t)))
+	if more <= memoryLimit(t) {
 		return 0
 	}
 	return more
-}
-
-// fallbackMemory returns the memory for a run whose estimate was far too low, as it is after a cache hit. That is as
-// much as a run without predecessors gets for its retry, or as the largest of the earlier runs calls for.
-func (r *run) fallbackMemory(auto *api.AutoMemory, first api.Bytes) api.Bytes {
-	memory := max(first, auto.More(first))
-	if e := r.job.estimates.byKey[estimateKey(auto, r.binding().all())]; e != nil {
-		for _, used := range e.rec.Memory {
-			memory = max(memory, auto.After(api.Bytes(used)*api.MiB))
-		}
-	}
-	return memory
 }
 
 // memoryNote returns a note that a run was retried with more memory, "" if it was not.

@@ -85,31 +85,6 @@ func (w autoMemoryWorld) run(needs int) (attempts []int, succeeded bool) {
 	}
 }
 
-func TestAutoMemory_RunRecoversFromASmallEstimate(t *testing.T) {
-	t.Parallel()
-	const cacheHit = 5
-	for name, c := range map[string]struct {
-		earlier   []int
-		needs     int
-		attempts  []int
-		succeeded bool
-	}{
-		"twice as much suffices": {[]int{cacheHit}, 100, []int{64, 128}, true},
-		"as much as a first run": {[]int{cacheHit}, 1500, []int{64, 128, 2048}, true},
-		"as much as an outlier":  {[]int{2000, cacheHit}, 2400, []int{64, 128, 2560}, true},
-		"more than any run":      {[]int{cacheHit}, 3000, []int{64, 128, 2048}, false},
-		"a first run":            {nil, 3000, []int{1024, 2048}, false},
-	} {
-		w := newAutoMemoryWorld(t, "16384")
-		for _, used := range c.earlier {
-			w.run(used)
-		}
-		attempts, succeeded := w.run(c.needs)
-		require.Equal(t, c.attempts, attempts, name)
-		require.Equal(t, c.succeeded, succeeded, name)
-	}
-}
-
 func TestAutoMemory_StaysWithinTheLargestAgent(t *testing.T) {
 	t.Parallel()
 	w := newAutoMemoryWorld(t, "1900")
