@@ -42,10 +42,11 @@ func (h *holds) applyMaintenance(host string, w placement.Window) {
 	m := h.byHost[host]
 	tasksStay := m != nil && (!m.rec.Drain || m.rec.Waits)
 	suspends := tasksStay && h.hasFeature(featureSuspendedHolds)
+	mayDrain := (m == nil || suspends) && h.hasFeature(featureHolds)
 	switch soon := w.From != 0 && w.From-maintenanceLeadTime <= h.wall() && (w.Until == 0 || h.wall() < w.Until); {
 	case m != nil && m.rec.Planned && !soon:
 		h.end(m, "its maintenance is over, or was postponed")
-	case (m == nil || suspends) && soon && h.hasFeature(featureHolds):
+	case soon && mayDrain:
 		planned := &record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
 			Deadline: max(w.From+h.behind, h.now+minDrainTime),
 			Reason:   maintenanceReason(w)}
