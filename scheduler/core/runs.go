@@ -79,7 +79,7 @@ func (rn *runs) handleTaskEnd(t *task) {
 	r := t.run
 	rec := rn.editRun(r)
 	r.task = nil
-	moreMemory := rn.retryMemory(t) // before the task's usage changes the estimate
+	moreMemory := rn.retryMemory(t)
 	if moreMemory == 0 {
 		rn.recordMemoryUsage(t)
 	}
