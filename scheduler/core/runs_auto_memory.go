@@ -93,6 +93,16 @@ func (r *run) learnedMemory(auto *api.AutoMemory, first api.Bytes) api.Bytes {
 	return auto.After(api.Bytes(e.rec.Expected()) * api.MiB)
 }
 
+// leastMemory returns the MiB that a run needs according to earlier runs like it, or 0 if there are none. It is a tenth
+// below their usage, which can exceed a task's memory by the share of its executor.
+func (r *run) leastMemory(auto *api.AutoMemory) uint32 {
+	e := r.job.estimates.byKey[estimateKey(auto, r.binding().all())]
+	if e == nil {
+		return 0
+	}
+	return e.rec.Expected() / 10 * 9
+}
+
 // recordMemoryUsage adds a task's memory usage to the estimate for its run.
 func (rn *runs) recordMemoryUsage(t *task) {
 	auto := t.class.autoMemoryOf(t.run)

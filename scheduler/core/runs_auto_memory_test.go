@@ -112,3 +112,33 @@ func TestAutoMemory_StaysWithinTheQuota(t *testing.T) {
 	require.Equal(t, []int{1024, 1792}, attempts)
 	require.True(t, succeeded)
 }
+
+const smallAndLargeAgent = "agents a1 cpus=4 mem=1200; a2 cpus=4 mem=8192"
+
+func TestAutoMemory_RetriesOnALargeAgentThatIsHeld(t *testing.T) {
+	t.Parallel()
+	w := newAutoMemoryWorld(t, "1200")
+	w.play(smallAndLargeAgent)
+	w.request(HoldAgents{Hosts: []string{"host-a2"}, Drain: true})
+	out := w.play("run ci/prod/test", w.offer)
+	task := regexp.MustCompile(`LAUNCH (\S+) `).FindStringSubmatch(out)[1]
+	out = w.play("update " + task + " FAILED by=agent reason=CONTAINER_LIMITATION_MEMORY Limit exceeded")
+	require.Contains(t, out, "run.more_memory")
+
+	w.request(ReleaseAgents{Hosts: []string{"host-a2"}})
+	require.Contains(t, w.play("offer a2 cpus=4 mem=8192"), " mem 2048 ")
+}
+
+func TestAutoMemory_AwaitsTheAgentThatEarlierRunsHaveNeeded(t *testing.T) {
+	t.Parallel()
+	w := newAutoMemoryWorld(t, "1200")
+	w.play(smallAndLargeAgent)
+	const largeOffer = "offer a2 cpus=4 mem=8192"
+	w.offer = largeOffer
+	_, succeeded := w.run(2000)
+	require.True(t, succeeded)
+
+	w.play("agents a1 cpus=4 mem=1200") // the large one is switched off
+	require.NotContains(t, w.play("run ci/prod/test", "offer a1 cpus=4 mem=1200"), "LAUNCH")
+	require.Contains(t, w.play(smallAndLargeAgent, largeOffer), " mem 2560 ")
+}

@@ -96,40 +96,44 @@ func (cl *class) setResources(rec *record.Task, r *run) {
 	}
 }
 
-// limitEstimate lowers the estimated memory of a pending task to an amount that can be placed. r is nil for a service.
+// limitEstimate lowers the estimated memory of a pending task to an amount that can be placed, unless earlier runs show
+// that it would run out of that. Their agent may be switched off for a while. r is nil for a service.
 func (s *state) limitEstimate(cl *class, rec *record.Task, r *run) {
-	if cl.autoMemoryOf(r) != nil {
-		rec.Memory = toMiB(s.placeableMemory(cl, rec, api.Bytes(rec.Memory)*api.MiB))
+	auto := cl.autoMemoryOf(r)
+	if auto == nil {
+		return
+	}
+	placeable := toMiB(s.placeableMemory(cl, rec, api.Bytes(rec.Memory)*api.MiB))
+	if placeable < rec.Memory && placeable >= r.leastMemory(auto) {
+		rec.Memory = placeable
 	}
 }
 
 // placeableMemory returns wanted, unless no agent or the team's quota could ever hold a task with that much memory. It
 // then returns the largest rounded amount that they can, but no less than the spec's.
 func (s *state) placeableMemory(cl *class, rec *record.Task, wanted api.Bytes) api.Bytes {
-	var sizes []api.Bytes // ascending
-	for size := cl.spec.Needs().Memory; size < wanted; size = api.RoundMemory(size + api.MiB) {
-		sizes = append(sizes, size)
-	}
-	if len(sizes) == 0 {
+	smallest := cl.spec.Needs().Memory
+	if wanted <= smallest {
 		return wanted
 	}
-	sizes = append(sizes, wanted)
-	requests := make([]placement.Amounts, len(sizes))
-	for i, size := range sizes {
-		requests[i] = placement.RequestsOf(cl.spec, rec)
-		requests[i].Memory = int64(toMiB(size)) * 1000
+	requestsWith := func(memory api.Bytes) placement.Amounts {
+		requests := placement.RequestsOf(cl.spec, rec)
+		requests.Memory = int64(toMiB(memory)) * 1000
+		return requests
 	}
-	fitting := len(sizes)
-	if i, _ := s.placer.FirstOversized(cl.placing, requests); i >= 0 {
-		fitting = i
+	maxMemory := s.placer.MaxMemory(cl.placing, requestsWith(wanted))
+	fits := func(memory api.Bytes) bool {
+		requests := requestsWith(memory)
+		return requests.Memory <= maxMemory && cl.placing.Budget.Admits(requests)
 	}
-	for fitting > 0 && !cl.placing.Budget.Admits(requests[fitting-1]) {
-		fitting--
-	}
-	if fitting == 0 { // the estimate is not the obstacle
+	if fits(wanted) {
 		return wanted
 	}
-	return sizes[fitting-1]
+	largest := wanted // if even the smallest does not fit, the estimate is not the obstacle
+	for size := smallest; size < wanted && fits(size); size = api.RoundMemory(size + api.MiB) {
+		largest = size
+	}
+	return largest
 }
 
 // acquireSize gives a live task the placement class for its size.
