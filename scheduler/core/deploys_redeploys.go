@@ -19,7 +19,7 @@ func (j *job) rejectRolledBackImages(next *api.Spec) *Error {
 		if slices.Contains(current, image) {
 			continue
 		}
-		if d := j.lastDeployOf(image); d != nil && j.hasRolledBackFrom(d) {
+		if d := j.rolledBackDeployOf(image); d != nil {
 			tag, _, _ := strings.Cut(image, "@")
 			return conflict("%s still points to the image of deploy %d, which was rolled back: "+
 				"move the tag to a good build, or deploy the job's file to use that image anyway", tag, d.rec.Number)
@@ -28,22 +28,22 @@ func (j *job) rejectRolledBackImages(next *api.Spec) *Error {
 	return nil
 }
 
-// lastDeployOf returns the newest deploy that has an image, or nil.
-func (j *job) lastDeployOf(image string) *deploy {
+// rolledBackDeployOf returns the deploy of an image that a person or a later rollback has undone. It returns nil if
+// there is none, or if the image was deployed again since. A failure does not count.
+func (j *job) rolledBackDeployOf(image string) *deploy {
+	hasImage := func(d *deploy) bool { return d != nil && slices.Contains(imagesOf(d.class.spec), image) }
 	for _, d := range slices.Backward(j.deploys) {
-		if slices.Contains(imagesOf(d.class.spec), image) {
+		switch from := j.deploy(d.rec.From); {
+		case d.rec.IsRestart(): // it has not chosen its image
+		case hasImage(d) && d.rec.WasEndedByPerson():
 			return d
+		case hasImage(d):
+			return nil
+		case d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && hasImage(from):
+			return from
 		}
 	}
 	return nil
-}
-
-// hasRolledBackFrom reports whether a person or a later rollback has undone a deploy. A failure does not count.
-func (j *job) hasRolledBackFrom(d *deploy) bool {
-	undoesIt := func(later *deploy) bool {
-		return later.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && later.rec.From == d.rec.Number
-	}
-	return d.rec.EndedBy != "" || slices.ContainsFunc(j.deploys, undoesIt)
 }
 
 // imagesOf returns the images of a spec's processes, and of its workflow's tasks.

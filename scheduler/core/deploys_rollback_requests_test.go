@@ -44,12 +44,15 @@ func TestRedeploy_RepeatsNoImageThatWasRolledBack(t *testing.T) {
 		image := fmt.Sprintf(`"image":"example.com/site:latest@sha256:%064d"`, number)
 		return c.put("service", frontend, 1, append(fields, image, `"ready":{"after":"1m"}`)...)
 	}
-	start := func(t *testing.T) *storageCluster {
-		c := newStorageCluster(t, 1)
-		for _, a := range c.agents {
+	submit := func(c *storageCluster, op Op) {
+		for _, a := range c.agents { // each list of agents resets this
 			c.play(ImageSupport{a.name: {Mesos: placement.Support{Run: true}}})
 		}
-		c.must(build(c, 1))
+		c.must(op)
+	}
+	start := func(t *testing.T) *storageCluster {
+		c := newStorageCluster(t, 1)
+		submit(c, build(c, 1))
 		c.run(120)
 		return c
 	}
@@ -61,18 +64,42 @@ func TestRedeploy_RepeatsNoImageThatWasRolledBack(t *testing.T) {
 	for name, seconds := range map[string]int{"during its deploy": 0, "after its deploy": 120} {
 		t.Run(name, func(t *testing.T) {
 			c := start(t)
-			c.must(build(c, 2))
+			submit(c, build(c, 2))
 			c.run(seconds)
-			c.must(RollBack{Job: frontend})
+			require.Equal(t, seconds > 0, c.latestOf(frontend).State == deploySucceeded)
+			submit(c, RollBack{Job: frontend})
 			c.run(120)
 			require.Contains(t, redeploy(c, 2), isRejected)
 			require.Empty(t, redeploy(c, 1))
 			require.Empty(t, redeploy(c, 3))
 		})
 	}
+	t.Run("after a failed attempt to repair it", func(t *testing.T) {
+		c := start(t)
+		submit(c, build(c, 2))
+		c.run(120)
+		submit(c, build(c, 2, fitsNoAgent))
+		c.run(11 * 60)
+		submit(c, RollBack{Job: frontend})
+		c.run(120)
+		require.Contains(t, redeploy(c, 2), isRejected)
+
+		submit(c, build(c, 2, fitsNoAgent))
+		c.run(11 * 60)
+		require.Empty(t, redeploy(c, 2), "somebody has deployed it since the rollback")
+	})
+	t.Run("a cancelled bounce does not count", func(t *testing.T) {
+		c := start(t)
+		submit(c, Bounce{Job: frontend})
+		submit(c, RollBack{Job: frontend})
+		c.run(120)
+		submit(c, build(c, 2))
+		c.run(120)
+		require.Empty(t, redeploy(c, 1))
+	})
 	t.Run("a failed deploy is retried", func(t *testing.T) {
 		c := start(t)
-		c.must(build(c, 2, fitsNoAgent))
+		submit(c, build(c, 2, fitsNoAgent))
 		c.run(11 * 60)
 		require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
 		require.Empty(t, redeploy(c, 2))
