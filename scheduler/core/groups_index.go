@@ -77,6 +77,30 @@ func (s *state) isInActiveGroup(j *job) bool {
 	})
 }
 
+// undoableMember returns the member whose change an unfinished group would undo in its rollback, or nil.
+func (s *state) undoableMember(job string) *record.GroupMember {
+	for _, g := range s.deployGroups.activeWith(job) {
+		if m := g.rec.Member(job); m.Changed && m.SupersededBy == "" {
+			return m
+		}
+	}
+	return nil
+}
+
+// groupFallback returns the deploy that the rollback of an unfinished group would return a job to, or nil.
+func (s *state) groupFallback(j *job) *deploy {
+	owner := cmp.Or(j.workflow, j)
+	m := s.undoableMember(owner.rec.Key)
+	if m == nil {
+		return nil
+	}
+	back := owner.deploy(m.Back)
+	if back == nil || owner == j {
+		return back
+	}
+	return j.deploy(back.rec.TaskDeploys[j.taskName()])
+}
+
 // pendingMember returns the member with which a group has yet to change a job, or nil.
 func (s *state) pendingMember(job string) *record.GroupMember {
 	for _, g := range s.groupsChanging(job) {

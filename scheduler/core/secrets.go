@@ -174,7 +174,7 @@ func (sc *secrets) usersOf(secret string) (all []*job) {
 	for _, key := range slices.Sorted(maps.Keys(sc.jobByKey)) {
 		j := sc.jobByKey[key]
 		isInScope := j.team == parts[0] && (len(parts) == 2 || j.stage == parts[1])
-		if isInScope && !j.rec.Removing && slices.ContainsFunc(j.deploysInUse(), mayUse) {
+		if isInScope && !j.rec.Removing && slices.ContainsFunc(sc.deploysInUse(j), mayUse) {
 			all = append(all, j)
 		}
 	}
@@ -182,10 +182,12 @@ func (sc *secrets) usersOf(secret string) (all []*job) {
 }
 
 // deploysInUse returns the current deploy, and then the others that may still start tasks, as in a rollback.
-func (j *job) deploysInUse() []*deploy {
+func (sc *secrets) deploysInUse(j *job) []*deploy {
 	all := []*deploy{j.target()}
+	groupFallback := sc.groupFallback(j)
 	for _, d := range j.deploys {
-		if d != j.target() && (j.usesDeploy(d.rec.Number) || j.isUsedByWorkflow(d.rec.Number)) {
+		isInUse := d == groupFallback || j.usesDeploy(d.rec.Number) || j.isUsedByWorkflow(d.rec.Number)
+		if isInUse && d != j.target() {
 			all = append(all, d)
 		}
 	}
@@ -208,7 +210,7 @@ func (sc *secrets) brokenUse(next *record.Secret) string {
 		return sc.find(name)
 	})
 	for _, j := range sc.usersOf(next.Name) {
-		for _, d := range j.deploysInUse() {
+		for _, d := range sc.deploysInUse(j) {
 			switch field := SecretFinder(sc.find).lostField(changed, d.class.spec); {
 			case field == "":
 			case d == j.target():
