@@ -39,12 +39,15 @@ func jobsWithVolumes(s *contents.State) (jobs []string) {
 	return slices.Compact(jobs)
 }
 
-// wasDeployedSince reports whether a job has another spec in a later state than in the backup.
+// wasDeployedSince reports whether a job has another spec in a later state than in the backup, or has completed the
+// backup's deploy. The instances that this had yet to reach restart on the stable version.
 func wasDeployedSince(backup, later *contents.State, job string) bool {
-	digestIn := func(s *contents.State) string {
-		number := recordOf[*record.Job](s, record.JobKey(job)).GetDeploy()
-		return recordOf[*record.Deploy](s, record.DeployKey(job, number)).GetDigest()
+	before := recordOf[*record.Job](backup, record.JobKey(job))
+	after := recordOf[*record.Job](later, record.JobKey(job))
+	isOtherSpec := func(older, newer uint32) bool {
+		olderDigest := recordOf[*record.Deploy](backup, record.DeployKey(job, older)).GetDigest()
+		newerDigest := recordOf[*record.Deploy](later, record.DeployKey(job, newer)).GetDigest()
+		return older != 0 && newerDigest != "" && newerDigest != olderDigest
 	}
-	newer := digestIn(later)
-	return newer != "" && newer != digestIn(backup)
+	return isOtherSpec(before.GetDeploy(), after.GetDeploy()) || isOtherSpec(before.GetStable(), after.GetStable())
 }

@@ -21,3 +21,17 @@ func TestRun_WarnsOfAnOldVersionOnUpgradedVolumes(t *testing.T) {
 	require.Regexp(t, "start their old version.*: shop/prod/db[.]", backup.previewWarnings(later))
 	require.Contains(t, backup.previewWarnings(nil), "start their old version")
 }
+
+// The instances that the backup's deploy has yet to reach restart on the stable version.
+func TestRun_WarnsOfAnOldVersionIfTheBackupHasAnUnfinishedDeploy(t *testing.T) {
+	t.Parallel()
+	withStable := func(stable uint32) *world {
+		w := newBusyWorld(t)
+		w.put(record.JobKey(dbJob), &record.Job{Key: dbJob, Deploy: 2, LastDeploy: 2, Stable: stable})
+		spec := []byte(`{"job":"` + dbJob + `","kind":"service","command":"newer"}`)
+		w.put(record.DeployKey(dbJob, 2), &record.Deploy{Job: dbJob, Number: 2, Spec: spec, Digest: "newer"})
+		return w
+	}
+	require.Regexp(t, "start their old version.*: shop/prod/db[.]", withStable(1).previewWarnings(withStable(2)))
+	require.Empty(t, withStable(2).previewWarnings(withStable(2)))
+}
