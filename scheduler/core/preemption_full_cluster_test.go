@@ -157,3 +157,16 @@ func TestPreempt_KeepsAServiceSpread(t *testing.T) {
 	require.Equal(t, "1/1/1/1/1/1", c.racks(productionService))
 	require.Equal(t, 6, c.preempted())
 }
+
+func TestPreempt_SparesProductionBesideATaskThatNeverFits(t *testing.T) {
+	const runs = 4 * 99
+	c := newFullCluster(t, 1, 100)
+	c.startRuns(productionBatch, 3.9, runs, `"constraints":["host != a99"]`)
+	c.pass(5 * minute)
+	require.Equal(t, runs, c.launched(productionBatch))
+	c.startRuns("ads/prod/huge", 64, 1, `"priority":200`)
+	c.submit(c.service("shop/prod/api", 3.9, `"priority":100`))
+	c.pass(minute + c.grace + 5000)
+	require.Len(t, c.ready("shop/prod/api"), 1)
+	require.Equal(t, runs, c.launched(productionBatch))
+}

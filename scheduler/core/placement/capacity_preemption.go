@@ -171,7 +171,7 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 	slices.SortStableFunc(candidates, candidate.compare)
 	var best *Preemption
 	for i := range min(len(candidates), preemptTries) {
-		x := candidates[(i+p.preemptOffset)%len(candidates)]
+		x := candidates[(i+cl.preemptOffset)%len(candidates)]
 		if best != nil && x.minVictims > len(best.Tasks) {
 			break
 		}
@@ -184,10 +184,10 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 			best = set
 		}
 	}
-	if best == nil {
-		p.preemptOffset += preemptTries // so that the next search tries others
+	if best == nil && len(candidates) > preemptTries {
+		cl.preemptOffset += preemptTries // so that the next search tries others
 	} else {
-		p.preemptOffset = 0
+		cl.preemptOffset = 0
 	}
 	return best
 }

@@ -68,6 +68,8 @@ type Class struct {
 	blocked      bool      // its queued tasks fit on none of the held offers
 	reuses       bool      // its executors run one task after the other
 	startsLater  bool      // blocked only because agents are busy starting executors
+
+	preemptOffset int // how many candidates its earlier searches for victims have tried without success
 }
 
 // family is the state shared by the classes of one deploy. There are several if its tasks differ in size: an executor

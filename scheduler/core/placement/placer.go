@@ -48,7 +48,6 @@ type Placer struct {
 
 	now              int64  // Unix ms
 	pass             uint64 // number of the current pass
-	preemptOffset    int    // how many candidates earlier preemption searches have tried without success
 	claims           []*claim
 	repellingClaims  []*claim                       // those of preemptions for a class that apart concerns
 	holdsDue         int64                          // see HoldCapacity
