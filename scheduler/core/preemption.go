@@ -155,6 +155,9 @@ func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
 	var names []string
 	for _, victim := range set.Tasks {
 		v := victim.(*task)
+		if v.stopping() {
+			continue
+		}
 		names = append(names, v.rec.Name())
 		pr.emitPreemption(v, "task.preempted", "", []string{t.rec.Name()})
 		preemptor := record.HiddenJob
@@ -166,7 +169,7 @@ func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
 	pr.placer.Claim(set)
 	pr.yieldOn(set.Host)
 	if len(names) == 0 {
-		return 1 // an idle reservation
+		return 1 // an idle reservation, or victims that were already stopping
 	}
 	pr.emitPreemption(t, "task.preempts", "on "+set.Host, names)
 	return len(set.Tasks)
@@ -192,8 +195,24 @@ const (
 	harmForbidden
 )
 
-// chooseVictims returns the victims that do the least harm, or nil if none suffice.
-func (pr *preemption) chooseVictims(t *task) (set *placement.Preemption) {
+// chooseVictims returns the victims for a task, or nil if none suffice. Those that are already stopping come first,
+// unless they would keep production waiting for much longer than harmless others.
+func (pr *preemption) chooseVictims(t *task) *placement.Preemption {
+	stopping := pr.placer.AwaitVictims(t)
+	if stopping == nil {
+		return pr.leastHarmfulVictims(t)
+	}
+	if !pr.placer.IsSlow(stopping) {
+		return stopping
+	}
+	isHarmless := func(victim placement.Task, others []placement.Task) bool {
+		return pr.harmOf(victim.(*task), others) == harmless
+	}
+	return cmp.Or(pr.placer.PreemptQuickly(t, isHarmless), stopping)
+}
+
+// leastHarmfulVictims returns the new victims that do the least harm, or nil if none suffice.
+func (pr *preemption) leastHarmfulVictims(t *task) (set *placement.Preemption) {
 	for accepted := harmless; set == nil && accepted < harmForbidden; {
 		leastRefused := harmForbidden
 		mayEnd := func(victim placement.Task, others []placement.Task) bool {

@@ -17,9 +17,11 @@ const (
 type fullCluster struct {
 	*cluster
 	grace int64 // ms
+	// usesGrace means that each task takes its own stop.grace instead.
+	usesGrace bool
 }
 
-func newFullCluster(t *testing.T, racks, agentsPerRack int) *fullCluster {
+func newFullCluster(t *testing.T, racks, agentsPerRack int, fillerFields ...string) *fullCluster {
 	t.Parallel()
 	c := &fullCluster{cluster: newCluster(t, racks*agentsPerRack/2), grace: 10_000}
 	for i, a := range c.agents {
@@ -28,18 +30,23 @@ func newFullCluster(t *testing.T, racks, agentsPerRack int) *fullCluster {
 	c.cfg.PreemptAfter, c.cfg.MaxPending, c.cfg.Production = minute, 10_000, []string{"prod"}
 	c.renewsOffers, c.intercept = true, c.handle
 	c.failOver()
-	c.startRuns(develFiller, 3.9, 4*len(c.agents))
+	c.startRuns(develFiller, 3.9, 4*len(c.agents), fillerFields...)
 	c.pass(minute)
 	require.Zero(t, c.core.placer.Queued())
 	return c
 }
 
 func (c *fullCluster) handle(call Call) {
-	if _, isKill := call.(Kill); isKill {
-		c.later = append(c.later, laterEvent{c.now + c.grace, func() { c.react(call) }})
+	kill, isKill := call.(Kill)
+	if !isKill {
+		c.react(call)
 		return
 	}
-	c.react(call)
+	delay := c.grace
+	if c.usesGrace {
+		delay = c.core.taskByID[kill.Task].class.spec.Stop.Grace.Millis()
+	}
+	c.later = append(c.later, laterEvent{c.now + delay, func() { c.react(call) }})
 }
 
 func (c *fullCluster) failOver() {

@@ -53,11 +53,24 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	cl.placing.Launched, cl.placing.Budget = cl.launchedTasks, s.budgetOf(j)
 	cl.setStorage(&s.storage)
 	cl.placing.Team, cl.placing.Production = j.team, s.isProduction(j)
+	cl.placing.StopTime = s.stopTime(&full)
 	cl.placing.Wanted = func() int { return int(j.rec.Instances) }
 	if j.rec.Workflow != "" {
 		cl.placing.Surge = j.beforeSurge
 	}
 	return cl
+}
+
+// stopTime returns how long a task may take to end after its KILL, with its hooks and uploads, in ms.
+func (s *state) stopTime(spec *api.Spec) int64 {
+	if spec.Stop == nil { // a workflow has no tasks of its own
+		return 0
+	}
+	total := spec.StopTime()
+	if len(spec.Outputs) > 0 && s.cfg.Upload != nil {
+		total += s.cfg.Upload.Within
+	}
+	return total.Millis()
 }
 
 // tasksGraph returns the task graph of this workflow deploy, building it on first use.

@@ -112,6 +112,7 @@ type agent struct {
 	vacatedAt int64 // when the last of them ended, Unix ms
 
 	nonProduction int   // residents
+	victims       int   // residents that are stopping to make room
 	minPriority   int32 // no resident has a lower one
 
 	checkers  []checker

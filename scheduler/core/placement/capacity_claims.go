@@ -8,7 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// claimTTL is how long capacity is claimed after a preemption, in ms.
+// claimTTL is how long a claim counts after a preemption, in ms. It then ends, or lapses (capacity_victims.go).
 const claimTTL = 3 * 60_000
 
 // claim keeps capacity on an agent for a class: after a preemption, or as a hold for a task that is being overtaken
@@ -31,6 +31,9 @@ type claim struct {
 
 func (c *claim) isActive() bool { return c.agent.claim == c }
 func (c *claim) isHold() bool   { return c.task != nil }
+
+// isCounted reports whether a claim stands for tasks that need no further preemption.
+func (c *claim) isCounted() bool { return c.isActive() && !c.isHold() && c.agent.placer.now < c.until }
 
 func (c *claim) footprint() Charge { return Charge{Amounts: c.need, Ports: int64(c.ports)} }
 
@@ -58,7 +61,11 @@ func (c *claim) describe() string {
 
 // Claim keeps the capacity that a preemption frees for the class that it is for.
 func (p *Placer) Claim(set *Preemption) {
-	c := p.addClaim(p.agents[set.Agent], set.class, claimTTL)
+	a := p.agents[set.Agent]
+	for _, t := range set.Tasks {
+		a.markVictim(t)
+	}
+	c := p.addClaim(a, set.class, claimTTL)
 	c.resize(set.claimants)
 	if p.hasApart(c.class) {
 		p.repellingClaims = append(p.repellingClaims, c)
@@ -118,7 +125,7 @@ func (p *Placer) expireClaims() {
 			return true
 		}
 		isUnwanted := c.class.queued == 0 || c.class.siblings.isCapped() || c.isHold() && !c.lane.has(c.task)
-		hasExpired := c.until <= p.now
+		hasExpired := c.until <= p.now && (c.isHold() || !c.agent.awaitsVictims())
 		if isUnwanted || hasExpired || p.isReservedElsewhere(c) {
 			p.dropClaim(c)
 		}
@@ -142,7 +149,7 @@ func (p *Placer) isReservedElsewhere(c *claim) bool {
 // Claims returns how many tasks of a class have capacity claimed after a preemption.
 func (p *Placer) Claims(cl *Class) (n int) {
 	for _, c := range p.claims {
-		if c.class == cl && c.isActive() && !c.isHold() {
+		if c.class == cl && c.isCounted() {
 			n += c.tasks
 		}
 	}
@@ -167,7 +174,7 @@ func (p *Placer) unclaimedQuota(cl *Class) int {
 	b := cl.Budget
 	used := b.Reserved.Plus(b.Running).Plus(cl.heldQuota()).Plus(p.quotaAwaitingOffers(cl))
 	for _, c := range p.claims {
-		if c.class.Budget == b && !c.class.isPrepaid() && c.isActive() && !c.isHold() {
+		if c.class.Budget == b && !c.class.isPrepaid() && c.isCounted() {
 			used = used.Plus(c.class.quotaNeed().Times(int64(c.tasks)))
 		}
 	}
@@ -196,7 +203,7 @@ func (p *Placer) quotaAwaitingOffers(cl *Class) (sum Charge) {
 func (p *Placer) assumeClaimsUsed(cl *Class) (undo func()) {
 	var claimed []*agent
 	for _, c := range p.claims {
-		if c.class.siblings == cl.siblings && c.isActive() && !c.isHold() {
+		if c.class.siblings == cl.siblings && c.isCounted() {
 			claimed = append(claimed, c.agent)
 		}
 	}

@@ -18,6 +18,7 @@ type resident struct {
 	task     Task
 	class    *Class
 	priority int32
+	isVictim bool  // it is stopping to make room
 	since    int64 // when it was launched
 }
 
@@ -50,17 +51,23 @@ func (s *Preemption) Share(n int) int {
 // addResident and removeResident maintain the list of an agent's tasks.
 func (a *agent) addResident(t Task) {
 	t.Placement().residentIndex = int32(len(a.residents))
-	r := resident{t, t.Class(), t.Record().Priority, t.Record().LaunchedAt}
+	r := resident{task: t, class: t.Class(), priority: t.Record().Priority, since: t.Record().LaunchedAt}
 	if len(a.residents) == 0 || r.priority < a.minPriority {
 		a.minPriority = r.priority
 	}
 	a.nonProduction += boolDelta(false, !r.class.Production)
 	a.residents = append(a.residents, r)
+	if isStoppedWithoutBlame(t.Record()) {
+		a.markVictim(t)
+	}
 }
 
 func (a *agent) removeResident(t Task) {
 	i, last := t.Placement().residentIndex, len(a.residents)-1
 	a.nonProduction += boolDelta(!a.residents[i].class.Production, false)
+	if a.residents[i].isVictim {
+		a.handleVictimEnd()
+	}
 	a.residents[i] = a.residents[last]
 	a.residents[i].task.Placement().residentIndex = i
 	a.residents[last] = resident{}
@@ -158,24 +165,39 @@ const residentsPerVisit = 4
 // Preempt returns the smallest set of victims that frees capacity for a task of a class, nil if there is none or if the
 // task fits somewhere anyway. mayEnd can veto each victim; its second argument has the victims already chosen.
 func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bool) *Preemption {
+	set, candidates := p.cheapestSet(cl, priority, victimSearch{agents: p.all, mayEnd: mayEnd, offset: cl.preemptOffset})
+	if set == nil && candidates > preemptTries {
+		cl.preemptOffset += preemptTries // so that the next search tries others
+	} else {
+		cl.preemptOffset = 0
+	}
+	return set
+}
+
+// victimSearch limits a search for victims.
+type victimSearch struct {
+	agents []*agent
+	mayEnd func(Task, []Task) bool
+	offset int // how many candidates to skip
+}
+
+// cheapestSet returns the best set of victims, which may be nil, and the number of candidates.
+func (p *Placer) cheapestSet(cl *Class, priority int32, search victimSearch) (*Preemption, int) {
 	cl.priority = priority
 	p.prepareRules(cl)
 	defer p.assumeClaimsUsed(cl)()
-	candidates, ok := p.preemptionCandidates(cl, priority, len(p.all))
-	if !ok {
-		return nil
-	}
+	candidates := p.preemptionCandidates(cl, priority, search.agents, len(search.agents))
 	for i := range candidates {
 		candidates[i].crowding = p.crowdingOn(candidates[i].agent, cl)
 	}
 	slices.SortStableFunc(candidates, candidate.compare)
 	var best *Preemption
 	for i := range min(len(candidates), preemptTries) {
-		x := candidates[(i+cl.preemptOffset)%len(candidates)]
+		x := candidates[(i+search.offset)%len(candidates)]
 		if best != nil && x.minVictims > len(best.Tasks) {
 			break
 		}
-		set := x.agent.preemption(cl, x.free, mayEnd)
+		set := x.agent.preemption(cl, x.free, search.mayEnd)
 		if set == nil {
 			continue
 		}
@@ -184,12 +206,7 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 			best = set
 		}
 	}
-	if best == nil && len(candidates) > preemptTries {
-		cl.preemptOffset += preemptTries // so that the next search tries others
-	} else {
-		cl.preemptOffset = 0
-	}
-	return best
+	return best, len(candidates)
 }
 
 // preemption returns the cheapest way to make room for a class on an agent with some free amounts, or nil.
@@ -237,15 +254,16 @@ func (s *Preemption) isCheaper(other *Preemption) bool {
 
 // MayPreempt reports whether preemption could free enough capacity for a class on any agent.
 func (p *Placer) MayPreempt(cl *Class, priority int32) bool {
-	all, _ := p.preemptionCandidates(cl, priority, 1)
-	return len(all) > 0
+	return len(p.preemptionCandidates(cl, priority, p.all, 1)) > 0
 }
 
-// preemptionCandidates returns about limit agents where enough tasks may end. ok is false if the class only waits for
-// its turn.
-func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all []candidate, ok bool) {
-	p.Visits += len(p.all)
-	for _, a := range p.all {
+// preemptionCandidates returns about limit agents where enough tasks may end, and none if the class only waits for its
+// turn.
+func (p *Placer) preemptionCandidates(cl *Class, priority int32, agents []*agent, limit int) (all []candidate) {
+	p.Visits += len(agents)
+	for _, a := range agents {
+		hasLapsedClaim := a.hasLapsedClaim()
+		a = a.forPreemption()
 		if !a.active || a.total == (Amounts{}) || a.isPreempted() {
 			continue
 		}
@@ -273,12 +291,15 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 			continue
 		}
 		if len(a.offers) > 0 && a.cleared == nil && free.covers(cl.footprint()) {
-			return nil, false
+			if hasLapsedClaim { // which keeps the class from starting there
+				continue
+			}
+			return nil
 		}
 		all = append(all, candidate{agent: a, free: free, minVictims: victims + len(a.rivals()),
 			needsProduction: needsProduction})
 	}
-	return all, true
+	return all
 }
 
 // minVictims returns a lower bound on the number of victims on an agent, -1 if even all preemptible tasks are not

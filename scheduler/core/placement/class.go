@@ -23,6 +23,8 @@ type Class struct {
 	// Team and Production determine which tasks may preempt which.
 	Team       string
 	Production bool
+	// StopTime is how long a task may take to end after its KILL, in ms.
+	StopTime int64
 	// Wanted returns how many instances the service should have.
 	Wanted func() int
 	// Surge, if not nil, returns how much a run may take beyond its team's quota.
@@ -37,6 +39,7 @@ type Class struct {
 	need         Amounts      // including the executor's
 	volumes      *volumeNeeds // nil without persistent volumes
 	binding      *binding     // nil unless boundTo has made it
+	drain        int64        // stop.drain, in ms
 	priority     int32        // of the task that is being placed or explained
 	ports        int
 	fixedPorts   []fixedPort
@@ -109,6 +112,9 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), shares: req.shares, isSlow: req.isSlow()}
 	cl.setVolumes(spec)
 	cl.timings.timeout = spec.Timeout.Millis()
+	if spec.Stop != nil {
+		cl.drain = spec.Stop.Drain.Millis()
+	}
 	cl.reuses = canShareContainer(spec, runtime)
 	for attribute, maximum := range spec.Limits {
 		if isHost(attribute) {

@@ -58,7 +58,7 @@ func (p *Placer) Unclaimed(cl *Class, n int) int {
 		launchable = min(launchable, 1)
 	}
 	for _, c := range p.claims {
-		if c.class.siblings == cl.siblings && c.isActive() && !c.isHold() {
+		if c.class.siblings == cl.siblings && c.isCounted() {
 			launchable -= c.tasks
 		}
 	}

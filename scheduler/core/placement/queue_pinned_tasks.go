@@ -233,6 +233,10 @@ func (p *Placer) PreemptionWindow(first Task) (tasks []Task) {
 // PreemptPinned is like Preempt, for the agent of a pinned task.
 func (p *Placer) PreemptPinned(t Task, mayEnd func(Task, []Task) bool) *Preemption {
 	cl, a := p.pinnedClass(t)
+	if a == nil {
+		return nil
+	}
+	a = a.forPreemption()
 	f := p.rejectsPinned(cl, a)
 	if f.isRivalry() {
 		a = cl.withoutRivals(a, cl.priority)
