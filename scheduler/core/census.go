@@ -93,6 +93,14 @@ func (c *census) recordJoined(a placement.Agent) {
 	c.put(record.AgentKey(a.ID), rec)
 }
 
+// saveClaim saves the claim on an agent for the next leader.
+func (c *census) saveClaim(agent string, claim *record.Claim) {
+	if rec := proto.CloneOf(c.known[agent]); rec != nil {
+		rec.Claim = claim
+		c.save(rec)
+	}
+}
+
 func (c *census) recordLost(id, reason string) {
 	rec := c.known[id]
 	if rec == nil {

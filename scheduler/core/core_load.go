@@ -386,6 +386,7 @@ func (c *Core) resume() {
 		c.tasks.maybeMarkReady(t)
 	}
 	c.unready = nil
+	c.placer.ResumeClaims()
 }
 
 // newCore returns an empty Core.
@@ -424,7 +425,7 @@ func newCore(cfg Config) *Core {
 	s.placer.OnSearch = func(t placement.Task) { s.trace.task(t.(*task), Placing) }
 	c.offers = offers{state: s, suppressed: true}
 	c.tasks = tasks{state: s, offers: &c.offers, retention: &c.retention}
-	c.preemption = preemption{state: s, tasks: &c.tasks}
+	c.preemption = preemption{state: s, tasks: &c.tasks, census: &c.census}
 	s.placer.ExpectsRoomUntil = s.expectsRoomUntil
 	s.placer.PrefersCache = func(t placement.Task) bool { return t.(*task).prefersCache() }
 	s.placer.OnHold = func(t placement.Task, agent string) { s.editTask(t.(*task)).HeldAgent = record.Optional(agent) }

@@ -166,7 +166,7 @@ func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
 		}
 		pr.tasks.stopWithoutBlame(v, "preempted by "+preemptor+", which has a higher priority")
 	}
-	pr.placer.Claim(set)
+	pr.census.saveClaim(set.Agent, pr.placer.Claim(set))
 	pr.yieldOn(set.Host)
 	if len(names) == 0 {
 		return 1 // an idle reservation, or victims that were already stopping

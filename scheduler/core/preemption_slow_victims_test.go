@@ -75,3 +75,29 @@ func TestPreempt_AHigherPriorityTakesOverASlowVictim(t *testing.T) {
 	c.pass(29*minute + 30_000)
 	require.Equal(t, 1, c.launched("web/prod/urgent"))
 }
+
+func TestPreempt_ClaimsSurviveAFailover(t *testing.T) {
+	for name, before := range map[string]int64{"early": 2 * minute, "just before the end": 30*minute + 30_000} {
+		t.Run(name, func(t *testing.T) {
+			c := newSlowStopCluster(t, 20)
+			c.startRuns("ci/devel/tests", 0.5, 100, `"priority":1`, slowStop) // these would take what is not claimed
+			c.startRuns(productionBatch, 0.5, 16)
+			c.pass(before)
+			c.failOver()
+			c.pass(32*minute - before)
+			require.Equal(t, 16, c.launched(productionBatch))
+			require.Equal(t, 2, c.preempted())
+		})
+	}
+}
+
+func TestPreempt_ClaimsOfPinnedTasksSurviveAFailover(t *testing.T) {
+	c := newSlowStopCluster(t, 2)
+	c.submit(c.service(productionService, 3, `"per_agent":true`, `"update":{"deadline":"1h"}`))
+	c.pass(2 * minute)
+	c.failOver()
+	require.Equal(t, 2, c.core.placer.Claims(c.core.jobByKey[productionService].target().class.placing))
+	c.pass(30 * minute)
+	require.Equal(t, 2, c.launched(productionService))
+	require.Equal(t, 2, c.preempted())
+}

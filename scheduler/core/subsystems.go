@@ -194,6 +194,7 @@ type stops struct {
 type preemption struct {
 	*state
 	tasks    *tasks
+	census   *census
 	next     int64 // earliest time of the next attempt, Unix ms
 	resumeAt int   // the lane at which the last attempt used up its budget
 	timerAt  int64 // the last value of next that a timer was set for

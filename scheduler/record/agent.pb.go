@@ -89,6 +89,7 @@ type Agent struct {
 	ArtifactMethod ArtifactMethod `protobuf:"varint,6,opt,name=artifact_method,proto3,enum=perigee.record.v1.ArtifactMethod" json:"artifact_method,omitempty"` // of the last task whose own spec allowed an overlay
 	NoOverlay      string         `protobuf:"bytes,7,opt,name=no_overlay,proto3" json:"no_overlay,omitempty"`                                                  // why that is not the overlay
 	Suspicion      *Suspicion     `protobuf:"bytes,110,opt,name=suspicion,proto3" json:"suspicion,omitempty"`                                                  // absent unless it is suspect
+	Claim          *Claim         `protobuf:"bytes,8,opt,name=claim,proto3" json:"claim,omitempty"`                                                            // of the last preemption there
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -179,6 +180,90 @@ func (x *Agent) GetSuspicion() *Suspicion {
 	return nil
 }
 
+func (x *Agent) GetClaim() *Claim {
+	if x != nil {
+		return x.Claim
+	}
+	return nil
+}
+
+// Claim is what a preemption frees capacity for. It is valid only while a task that was stopping by then is live.
+type Claim struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Cpus          int64                  `protobuf:"varint,2,opt,name=cpus,proto3" json:"cpus,omitempty"`     // requested by each task, in thousandths
+	Memory        int64                  `protobuf:"varint,3,opt,name=memory,proto3" json:"memory,omitempty"` // likewise, in thousandths of a MiB
+	Tasks         uint32                 `protobuf:"varint,4,opt,name=tasks,proto3" json:"tasks,omitempty"`   // how many share the capacity
+	At            int64                  `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Claim) Reset() {
+	*x = Claim{}
+	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Claim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Claim) ProtoMessage() {}
+
+func (x *Claim) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Claim.ProtoReflect.Descriptor instead.
+func (*Claim) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Claim) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *Claim) GetCpus() int64 {
+	if x != nil {
+		return x.Cpus
+	}
+	return 0
+}
+
+func (x *Claim) GetMemory() int64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
+func (x *Claim) GetTasks() uint32 {
+	if x != nil {
+		return x.Tasks
+	}
+	return 0
+}
+
+func (x *Claim) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
 // Suspicion makes an agent a last resort, because several jobs fail there far more often than elsewhere.
 type Suspicion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -191,7 +276,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	mi := &file_scheduler_record_agent_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -203,7 +288,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	mi := &file_scheduler_record_agent_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -216,7 +301,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Suspicion) GetSince() int64 {
@@ -272,7 +357,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_scheduler_record_agent_proto_msgTypes[2]
+	mi := &file_scheduler_record_agent_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -284,7 +369,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_agent_proto_msgTypes[2]
+	mi := &file_scheduler_record_agent_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -297,7 +382,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Hold) GetHost() string {
@@ -453,7 +538,7 @@ type AreaHold struct {
 
 func (x *AreaHold) Reset() {
 	*x = AreaHold{}
-	mi := &file_scheduler_record_agent_proto_msgTypes[3]
+	mi := &file_scheduler_record_agent_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +550,7 @@ func (x *AreaHold) String() string {
 func (*AreaHold) ProtoMessage() {}
 
 func (x *AreaHold) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_agent_proto_msgTypes[3]
+	mi := &file_scheduler_record_agent_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +563,7 @@ func (x *AreaHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreaHold.ProtoReflect.Descriptor instead.
 func (*AreaHold) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AreaHold) GetArea() string {
@@ -506,7 +591,7 @@ var File_scheduler_record_agent_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\xb2\x02\n" +
+	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\xe2\x02\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
@@ -521,7 +606,14 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\n" +
 	"no_overlay\x18\a \x01(\tR\n" +
 	"no_overlay\x12:\n" +
-	"\tsuspicion\x18n \x01(\v2\x1c.perigee.record.v1.SuspicionR\tsuspicion\"S\n" +
+	"\tsuspicion\x18n \x01(\v2\x1c.perigee.record.v1.SuspicionR\tsuspicion\x12.\n" +
+	"\x05claim\x18\b \x01(\v2\x18.perigee.record.v1.ClaimR\x05claim\"k\n" +
+	"\x05Claim\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
+	"\x04cpus\x18\x02 \x01(\x03R\x04cpus\x12\x16\n" +
+	"\x06memory\x18\x03 \x01(\x03R\x06memory\x12\x14\n" +
+	"\x05tasks\x18\x04 \x01(\rR\x05tasks\x12\x0e\n" +
+	"\x02at\x18\x05 \x01(\x03R\x02at\"S\n" +
 	"\tSuspicion\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1a\n" +
@@ -573,24 +665,26 @@ func file_scheduler_record_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_scheduler_record_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_scheduler_record_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_scheduler_record_agent_proto_goTypes = []any{
 	(ArtifactMethod)(0), // 0: perigee.record.v1.ArtifactMethod
 	(*Agent)(nil),       // 1: perigee.record.v1.Agent
-	(*Suspicion)(nil),   // 2: perigee.record.v1.Suspicion
-	(*Hold)(nil),        // 3: perigee.record.v1.Hold
-	(*AreaHold)(nil),    // 4: perigee.record.v1.AreaHold
+	(*Claim)(nil),       // 2: perigee.record.v1.Claim
+	(*Suspicion)(nil),   // 3: perigee.record.v1.Suspicion
+	(*Hold)(nil),        // 4: perigee.record.v1.Hold
+	(*AreaHold)(nil),    // 5: perigee.record.v1.AreaHold
 }
 var file_scheduler_record_agent_proto_depIdxs = []int32{
 	0, // 0: perigee.record.v1.Agent.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	2, // 1: perigee.record.v1.Agent.suspicion:type_name -> perigee.record.v1.Suspicion
-	3, // 2: perigee.record.v1.Hold.suspended:type_name -> perigee.record.v1.Hold
-	3, // 3: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 1: perigee.record.v1.Agent.suspicion:type_name -> perigee.record.v1.Suspicion
+	2, // 2: perigee.record.v1.Agent.claim:type_name -> perigee.record.v1.Claim
+	4, // 3: perigee.record.v1.Hold.suspended:type_name -> perigee.record.v1.Hold
+	4, // 4: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_agent_proto_init() }
@@ -604,7 +698,7 @@ func file_scheduler_record_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_agent_proto_rawDesc), len(file_scheduler_record_agent_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -59,17 +59,65 @@ func (c *claim) describe() string {
 	return "tasks of lower priority are stopping for it on " + c.agent.host
 }
 
-// Claim keeps the capacity that a preemption frees for the class that it is for.
-func (p *Placer) Claim(set *Preemption) {
+// Claim keeps the capacity that a preemption frees for the class that it is for. The caller must save the result in
+// the agent's record, for ResumeClaims.
+func (p *Placer) Claim(set *Preemption) *record.Claim {
 	a := p.agents[set.Agent]
 	for _, t := range set.Tasks {
 		a.markVictim(t)
 	}
-	c := p.addClaim(a, set.class, claimTTL)
-	c.resize(set.claimants)
+	cl := set.class
+	p.claimFor(a, cl, set.claimants)
+	return &record.Claim{
+		Job: cl.Job, Cpus: cl.requests.CPUs, Memory: cl.requests.Memory, Tasks: uint32(set.claimants), At: p.now,
+	}
+}
+
+func (p *Placer) claimFor(a *agent, cl *Class, tasks int) {
+	c := p.addClaim(a, cl, claimTTL)
+	c.resize(tasks)
 	if p.hasApart(c.class) {
 		p.repellingClaims = append(p.repellingClaims, c)
 	}
+}
+
+// ResumeClaims restores the claims of an earlier leader whose victims have yet to end. Call it once the pending tasks
+// are queued.
+func (p *Placer) ResumeClaims() {
+	lanesByJob := map[string][]*lane{}
+	for _, l := range p.order {
+		if l.n > 0 && l.class.Production {
+			lanesByJob[l.class.Job] = append(lanesByJob[l.class.Job], l)
+		}
+	}
+	for _, a := range p.sortedAgents() {
+		saved := p.savedAgent(a.id).GetClaim()
+		isAwaited := func(r resident) bool { return r.isVictim && r.task.Record().StopAt <= saved.At }
+		if saved == nil || !slices.ContainsFunc(a.residents, isAwaited) {
+			continue
+		}
+		if cl := p.claimantAmong(lanesByJob[saved.Job], a, saved); cl != nil {
+			p.claimFor(a, cl, int(saved.Tasks))
+		}
+	}
+}
+
+// claimantAmong returns the class of a job's lanes that a saved claim on an agent is for, or nil.
+func (p *Placer) claimantAmong(lanes []*lane, a *agent, saved *record.Claim) *Class {
+	for _, l := range lanes {
+		cl := l.class
+		if cl.requests.CPUs != saved.Cpus || cl.requests.Memory != saved.Memory {
+			continue
+		}
+		if !l.pinned {
+			return cl
+		}
+		if pinned := l.pins.byAgent[a.id]; pinned != nil {
+			bound, _ := p.pinnedClass(pinned[0])
+			return bound
+		}
+	}
+	return nil
 }
 
 // repellingClaim returns a claim in the domains of an agent that a class must be apart from, or nil. Otherwise the
