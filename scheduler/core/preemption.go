@@ -38,6 +38,7 @@ func (pr *preemption) maybePreempt() {
 		retryAt = pr.next // for the lanes that are skipped
 	}
 	lane := -1
+	waiting := map[*placement.Class]int{} // in the lanes so far; the lanes of a class share its claims
 	for first, n := range pr.placer.ProductionLanes {
 		if lane++; lane < skip {
 			continue
@@ -56,7 +57,8 @@ func (pr *preemption) maybePreempt() {
 		if pr.placer.PinOf(t) != "" {
 			left -= pr.preemptForPinned(t, left)
 		} else if pr.placer.Wait(t) == "" && pr.placer.FitsNowhere(t.Class(), pr.now-since) {
-			left -= pr.preemptForLane(t, n, left, limit)
+			waiting[t.Class()] += n
+			left -= pr.preemptForLane(t, waiting[t.Class()], left, limit)
 		}
 		if left <= 0 {
 			break
@@ -118,8 +120,8 @@ func earliest(a, b int64) int64 {
 	return min(a, b)
 }
 
-// preemptForLane preempts about limit tasks at most for a lane of n tasks, and returns their number. It also stops once
-// the placer has reached maxVisits.
+// preemptForLane preempts about limit tasks at most for a lane, and returns their number. The lane and the earlier ones
+// of its class have n tasks. It also stops once the placer has reached maxVisits.
 func (pr *preemption) preemptForLane(first *task, n, limit, maxVisits int) (ended int) {
 	for unclaimed := pr.placer.Unclaimed(first.Class(), n); unclaimed > 0; {
 		set := pr.chooseVictims(first)

@@ -177,3 +177,14 @@ func TestPreempt_SparesProductionBesideATaskThatNeverFits(t *testing.T) {
 	require.Len(t, c.ready("shop/prod/api"), 1)
 	require.Equal(t, runs, c.launched(productionBatch))
 }
+
+func TestPreempt_ForAllRunGroupsAtOnce(t *testing.T) {
+	c := newFullCluster(t, 2, 10)
+	c.submit(c.put("batch", productionBatch, 3.9))
+	for i := range 10 {
+		c.submit(StartRuns{Job: productionBatch, Runs: []NewRun{{Group: fmt.Sprint("build", i)}}})
+	}
+	c.pass(minute + c.grace + 5000)
+	require.Equal(t, 10, c.launched(productionBatch))
+	require.Equal(t, 10, c.preempted())
+}
