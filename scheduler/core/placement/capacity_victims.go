@@ -6,9 +6,9 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// A victim may take hours to stop. Its claim lasts that long, but lapses after claimTTL: it still keeps other tasks from
-// starting there, but counts for no preemption. So the waiting tasks choose again in their order, between the victims
-// that are already stopping and others that would end soon. Each choice is a new claim.
+// A victim may take hours to stop. Its claim lasts that long, but lapses after claimTTL: it still keeps other tasks
+// from starting there, but counts for no preemption. So the waiting tasks choose again in their order, between the
+// victims that are already stopping and others that would end soon. Each choice is a new claim.
 
 // stopMargin is how long a victim is awaited beyond its stop time, in ms. It covers the KILL and the status update.
 const stopMargin = 60_000
