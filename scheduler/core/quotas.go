@@ -65,6 +65,15 @@ func (q *quotas) apply(team string, rec *record.Quota) {
 		b := q.budget(key)
 		b.Limit, b.Weight = key.limitIn(rec), cmp.Or(int64(rec.GetWeight()), 100)
 	}
+	q.requestOffers()
+}
+
+// requestOffers lets the runs that wait for a quota start once it has room. Their offers have been declined, and no
+// task need end.
+func (q *quotas) requestOffers() {
+	if q.placer.Queued() > 0 {
+		q.placer.WantsOffers = true
+	}
 }
 
 // limitOf converts an allowance to amounts, with negative ones for unlimited resources.
@@ -106,6 +115,10 @@ func (q *quotas) updateReservation(j *job) {
 	if needs != j.reserved {
 		b := q.budgetOf(j)
 		b.Reserved = b.Reserved.Plus(needs).Minus(j.reserved)
+		hasShrunk := j.reserved.Above(needs) != placement.Charge{}
+		if hasShrunk && b.Limit != placement.Unlimited {
+			q.requestOffers()
+		}
 		j.reserved = needs
 	}
 }
