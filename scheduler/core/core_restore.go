@@ -75,11 +75,7 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 				tasks = append(tasks, m)
 			}
 		case *record.Volume:
-			if l.LeavesVolumes() && !m.IsLeaving() {
-				next := proto.CloneOf(m)
-				next.State = volumeLost // so that no task is launched on it, although it is offered
-				b.put(key, next)
-			}
+			b.putVolume(key, m)
 		case *record.Deploy:
 			deploys[key] = m
 		case *record.Run:
@@ -153,6 +149,20 @@ func (b *restoreWriter) putJob(key string, m *record.Job) {
 	next.Revision += revisionGap
 	used := max(m.LastDeploy, m.DeployFloor) + deployGap
 	next.DeployFloor = (used + 99) / 100 * 100
+	b.put(key, next)
+}
+
+// putVolume calls off a removal: it may have failed after the backup, and the volume may be in use again.
+func (b *restoreWriter) putVolume(key string, m *record.Volume) {
+	next := proto.CloneOf(m)
+	switch leaves := b.restore.LeavesVolumes(); {
+	case leaves && !m.IsLeaving():
+		next.State = volumeLost // so that no task is launched on it, although it is offered
+	case !leaves && m.State == volumeRemoving:
+		next.CallOffRemoval(record.RemovalRestored, b.restore.At)
+	default:
+		return
+	}
 	b.put(key, next)
 }
 

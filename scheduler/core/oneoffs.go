@@ -334,10 +334,7 @@ func (o *oneOffs) failVerification(v *volume, j *job, reason string) {
 // refuseRemoval keeps a volume that could not be verified. Its instance may have a new one by now.
 func (o *oneOffs) refuseRemoval(v *volume, reason string) {
 	rec := o.editVolume(v)
-	rec.State, rec.RemoveFailure, rec.Orphaned = volumeReady, reason, "it was to be removed"
-	if !rec.Abandoned {
-		rec.Abandoned, rec.AbandonedAt = true, o.now
-	}
+	rec.CallOffRemoval(reason, o.now)
 	o.emitVolume(v, "volume.stuck", rec.Trouble())
 }
 

@@ -212,6 +212,10 @@ func (s *state) markPresent(v *volume, size int64) {
 
 // markAbsent records that a volume does not exist. isReplaced means that another agent has taken the place of its own.
 func (vs *volumes) markAbsent(v *volume, isReplaced bool) {
+	if v.rec.RemoveFailure == record.RemovalRestored { // the removal had finished before the restore
+		rec := vs.editVolume(v)
+		rec.State, rec.RemoveFailure = volumeReleasing, ""
+	}
 	switch rec := v.rec; {
 	case rec.IsLeaving():
 		if v.reserved != (placement.Reservation{}) {

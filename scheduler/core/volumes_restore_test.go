@@ -109,3 +109,39 @@ func TestRestore_ATestClusterLeavesTheVolumesToTheOriginal(t *testing.T) {
 	require.Len(t, c.ready(database), 1)
 	require.Equal(t, []VolumeOperationKind{Reserve, Create}, c.sent)
 }
+
+// removalInBackup returns a cluster whose backup was made while its only volume awaited its verification.
+func removalInBackup(t *testing.T) *restoredCluster {
+	c := newRestoredCluster(t)
+	c.must(c.database(1, 1, dataVolume))
+	c.must(PauseJob{Job: database})
+	c.verdict = MesosRunning
+	c.must(RemoveVolume{ID: c.volumes()[0].Id})
+	c.backup, c.verdict = maps.Clone(c.records), MesosFinished
+	return c
+}
+
+func TestRestore_CallsOffTheRemovalOfAVolume(t *testing.T) {
+	c := removalInBackup(t)
+	id := c.volumes()[0].Id
+	c.endOnFirst(MesosFailed)
+	c.must(ReattachVolume{ID: id})
+	c.must(ResumeJob{Job: database})
+	c.requireVolumes(firstInUse)
+
+	c.restoreBackup(false)
+	c.run(330)
+	c.requireVolumes("0 data orphaned 10GiB")
+	require.Contains(t, c.volumes()[0].Trouble(), "perigee volume reattach "+id)
+	c.must(RemoveVolume{ID: id})
+	c.requireVolumes()
+}
+
+func TestRestore_ForgetsAVolumeWhoseRemovalHasFinished(t *testing.T) {
+	c := removalInBackup(t)
+	c.run(20)
+	c.requireVolumes()
+	c.restoreBackup(false)
+	c.run(330)
+	c.requireVolumes()
+}

@@ -21,6 +21,18 @@ func (v *Volume) IsLeaving() bool {
 // IsAttached reports whether the volume's instance uses it whenever it needs a volume of that name.
 func (v *Volume) IsAttached() bool { return !v.Abandoned && !v.IsLeaving() }
 
+// RemovalRestored is the RemoveFailure of a volume that was being removed in a restored backup.
+const RemovalRestored = "a restore has called off the removal"
+
+// CallOffRemoval keeps a volume that was being removed, as an abandoned one. now is in Unix ms.
+func (v *Volume) CallOffRemoval(reason string, now int64) {
+	v.State, v.Forced = VolumeState_VOLUME_STATE_READY, false
+	v.RemoveFailure, v.Orphaned = reason, "it was to be removed"
+	if !v.Abandoned {
+		v.Abandoned, v.AbandonedAt = true, now
+	}
+}
+
 // Status returns the volume's state for users.
 func (v *Volume) Status() api.VolumeState {
 	switch {
@@ -47,6 +59,9 @@ func (v *Volume) Trouble() string {
 		advice = "; if the machine is gone for good, run `perigee volume remove --forget " + v.Id + "`"
 	}
 	switch {
+	case v.RemoveFailure == RemovalRestored:
+		return "was not removed: " + v.RemoveFailure + ", since it may have been used after the backup; " +
+			"remove it again, or run `perigee volume reattach " + v.Id + "`"
 	case v.RemoveFailure != "":
 		return "was not removed: " + v.RemoveFailure + "; repair that and remove it again, or use --force"
 	case v.State == VolumeState_VOLUME_STATE_LOST:
