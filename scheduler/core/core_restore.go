@@ -26,11 +26,10 @@ type Restoration struct {
 	NewFramework bool
 	// Copy means that the backup is of a cluster with another name.
 	Copy bool
+	// LeavesVolumes means that the persistent volumes stay with the original cluster, which may be running on the same
+	// agents with the same role.
+	LeavesVolumes bool
 }
-
-// LeavesVolumes reports whether the persistent volumes stay with the original cluster, which may be running on the same
-// agents with the same role.
-func (l Restoration) LeavesVolumes() bool { return l.Copy && l.NewFramework }
 
 // The new incarnation must not reuse numbers that the lost one may have used after the backup was made. IDs differ by
 // incarnation; plain counters skip more values than can have been used.
@@ -127,7 +126,7 @@ func (b *restoreWriter) putCluster() {
 	if b.restore.NewFramework {
 		b.after.FrameworkId = ""
 	}
-	if b.restore.LeavesVolumes() {
+	if b.restore.LeavesVolumes {
 		b.after.CreatedAt = b.restore.At // see clusterLabel
 	}
 	b.seq = b.before.SequenceThrough + sequenceGap
@@ -155,7 +154,7 @@ func (b *restoreWriter) putJob(key string, m *record.Job) {
 // putVolume calls off a removal: it may have failed after the backup, and the volume may be in use again.
 func (b *restoreWriter) putVolume(key string, m *record.Volume) {
 	next := proto.CloneOf(m)
-	switch leaves := b.restore.LeavesVolumes(); {
+	switch leaves := b.restore.LeavesVolumes; {
 	case leaves && !m.IsLeaving():
 		next.State = volumeLost // so that no task is launched on it, although it is offered
 	case !leaves && m.State == volumeRemoving:

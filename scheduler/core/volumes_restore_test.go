@@ -94,7 +94,7 @@ func TestRestore_ATestClusterLeavesTheVolumesToTheOriginal(t *testing.T) {
 	c.must(PauseJob{Job: database})
 	c.launched, c.sent = nil, nil
 
-	c.restoreAs(Restoration{Copy: true, NewFramework: true})
+	c.restoreAs(Restoration{Copy: true, NewFramework: true, LeavesVolumes: true})
 	c.must(ResumeJob{Job: database})
 	c.run(330)
 	require.Empty(t, c.launched)

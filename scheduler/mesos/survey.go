@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/mesos/mesos-go/api/v1/lib/master"
@@ -22,6 +23,8 @@ type Survey struct {
 	WebUI     string
 	// Removed means that Mesos no longer accepts the framework's id.
 	Removed bool
+	// IsRoleInUse means that a framework with the driver's role is registered, even if it is disconnected.
+	IsRoleInUse bool
 	// Tasks has the non-terminal tasks. Ended has the final states that Mesos still remembers.
 	Tasks []SurveyTask
 	Ended map[string]string // by id: FINISHED, FAILED …
@@ -53,7 +56,9 @@ func (d *Driver) Survey(ctx context.Context, framework string) (*Survey, error) 
 		call  master.Call_Type
 		apply func(*master.Response)
 	}{
-		{master.Call_GET_FRAMEWORKS, func(r *master.Response) { s.addFrameworks(r.GetGetFrameworks(), framework) }},
+		{master.Call_GET_FRAMEWORKS, func(r *master.Response) {
+			s.addFrameworks(r.GetGetFrameworks(), framework, d.o.Framework.Role)
+		}},
 		{master.Call_GET_AGENTS, func(r *master.Response) { agents = r.GetGetAgents() }},
 		{master.Call_GET_TASKS, func(r *master.Response) { tasks = r.GetGetTasks() }},
 	} {
@@ -83,9 +88,11 @@ func (d *Driver) detectLeader(ctx context.Context) (address string, err error) {
 	return address, nil
 }
 
-func (s *Survey) addFrameworks(r *master.Response_GetFrameworks, id string) {
+func (s *Survey) addFrameworks(r *master.Response_GetFrameworks, id, role string) {
 	for i := range r.GetFrameworks() {
-		if f := &r.Frameworks[i]; f.FrameworkInfo.ID != nil && f.FrameworkInfo.ID.Value == id {
+		f := &r.Frameworks[i]
+		s.IsRoleInUse = s.IsRoleInUse || slices.Contains(f.FrameworkInfo.Roles, role)
+		if f.FrameworkInfo.ID != nil && f.FrameworkInfo.ID.Value == id {
 			s.Connected, s.WebUI = f.Connected, f.FrameworkInfo.GetWebUiURL()
 		}
 	}

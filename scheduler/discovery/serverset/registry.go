@@ -18,7 +18,7 @@ import (
 const root = "/perigee-serversets"
 
 // clusterName returns a permanent name for a cluster. It does not change when a backup is restored or
-// the framework id changes, except in a test copy under another name.
+// the framework id changes, except in a test copy.
 func clusterName(c *record.Cluster) string {
 	first := c.GetIncarnation()
 	if len(c.GetRestores()) > 0 {

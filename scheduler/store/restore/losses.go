@@ -20,7 +20,7 @@ const maxNamed = 20
 
 func (r *restorer) warnOfLosses(inc core.Restoration, now time.Time) {
 	later := r.laterState()
-	if inc.LeavesVolumes() {
+	if inc.LeavesVolumes {
 		r.warnOfLeftVolumes()
 	} else {
 		r.warnOfVolumes(later)
@@ -48,7 +48,8 @@ func (r *restorer) laterState() *contents.State {
 func (r *restorer) warnOfLeftVolumes() {
 	for range r.State.Records(record.PrefixVolume) {
 		r.warn("the persistent volumes stay with cluster %s, and are lost to this one: do not erase their data on the "+
-			"agents. To take them over, restore under the old name", r.Header.Cluster)
+			"agents. If that cluster is gone for good and this one is to take them over, restore with --offline "+
+			"instead of --new-framework, and then run `perigee scheduler --new-framework`", r.Header.Cluster)
 		return
 	}
 }

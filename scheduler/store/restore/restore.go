@@ -110,6 +110,7 @@ type restorer struct {
 	existing *contents.State // content of the journal; nil if empty or unfinished
 	next     *contents.State
 	events   []*record.Event
+	survey   mesos.Survey // zero if Mesos was not queried
 	view     *MesosView
 }
 
@@ -132,7 +133,8 @@ func (r *restorer) prepare(ctx context.Context) error {
 	}
 	inc := core.Restoration{Incarnation: r.unusedIncarnation(), At: time.Now().UnixMilli(), By: r.By,
 		Index:  r.State.Index,
-		MadeAt: r.Header.At.UnixMilli(), NewFramework: r.NewFramework, Copy: r.isOfOtherCluster()}
+		MadeAt: r.Header.At.UnixMilli(), NewFramework: r.NewFramework, Copy: r.isOfOtherCluster(),
+		LeavesVolumes: r.isTestCopy()}
 	if inc.Copy && !inc.NewFramework {
 		r.warn("a cluster with another name does not get the keys of running tasks: their routing, uploads, identity " +
 			"and exec fail until they are replaced. To keep them working, restore under the old name")
@@ -156,6 +158,16 @@ func (r *restorer) prepare(ctx context.Context) error {
 
 func (r *restorer) isOfOtherCluster() bool {
 	return r.Header.Cluster != "" && r.Header.Cluster != r.Config.Cluster
+}
+
+// isTestCopy reports whether the original cluster may go on beside the restored one. The same flags recover a cluster
+// under a new name after Mesos has removed its framework, so Mesos decides which it is.
+func (r *restorer) isTestCopy() bool {
+	if !r.AsCluster || !r.NewFramework {
+		return false
+	}
+	isOriginalGone := r.survey.Removed && !r.survey.IsRoleInUse // it may have registered a new framework
+	return r.survey.Connected || r.isOfOtherCluster() && !isOriginalGone
 }
 
 // checkTarget reads the target journal. It rejects one that is in use, or one that is not empty unless Replace is set.
@@ -216,7 +228,7 @@ func (r *restorer) queryMesos(ctx context.Context) error {
 		return reject("cannot list the tasks in Mesos: %v. Check mesos.master (%s), "+
 			"or pass --offline to restore without a preview", err, r.Config.Mesos.Master)
 	}
-	r.plan.Master = s.Master
+	r.survey, r.plan.Master = *s, s.Master
 	return r.checkSurvey(s, framework)
 }
 
