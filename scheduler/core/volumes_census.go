@@ -22,6 +22,7 @@ type volumeCensus struct {
 	requestedAt int64  // Unix ms
 	byID        map[string]sighting
 	byJob       map[string][]string // IDs
+	cloned      map[string]bool     // the IDs that several machines have
 	agents      map[string]bool     // those that are connected, and whether the master shows their resources
 	addresses   map[address]string  // their IDs
 }
@@ -39,7 +40,7 @@ type sighting struct {
 func (vs *volumes) handleAgentList(list Agents) {
 	c := volumeCensus{number: vs.census.number + 1, session: vs.mesos.number, requestedAt: vs.listing.startedAt,
 		byID: map[string]sighting{}, byJob: map[string][]string{}, agents: map[string]bool{},
-		addresses: map[address]string{}}
+		addresses: map[address]string{}, cloned: map[string]bool{}}
 	for i := range list.Agents {
 		if a := &list.Agents[i]; a.Storage != nil && vs.placer.IsConnected(a.ID) {
 			vs.addSightings(&c, a)
@@ -68,14 +69,32 @@ func (vs *volumes) addSightings(c *volumeCensus, a *placement.Agent) {
 		if r.Label.Cluster != vs.clusterLabel() {
 			continue
 		}
-		id := r.Label.ID
-		if _, isSeen := c.byID[id]; !isSeen {
-			c.byJob[r.Label.Job] = append(c.byJob[r.Label.Job], id)
-		} else if v := vs.storage.byID[id]; v == nil || v.rec.Agent != a.ID {
+		id, seen := r.Label.ID, sighting{r, a.ID, address{a.Host, a.URL}}
+		v := vs.storage.byID[id]
+		if v != nil && v.isCopiedAt(seen) {
 			continue
 		}
-		c.byID[id] = sighting{r, a.ID, address{a.Host, a.URL}}
+		first, isSeen := c.byID[id]
+		if !isSeen {
+			c.byID[id], c.byJob[r.Label.Job] = seen, append(c.byJob[r.Label.Job], id)
+			continue
+		}
+		c.cloned[id] = c.cloned[id] || first.address != seen.address
+		if v != nil && v.isAt(seen) && first.agent != v.rec.Agent {
+			c.byID[id] = seen
+		}
 	}
+}
+
+// isAt reports whether a sighting is on the volume's own machine, whose agent may have a new ID or address.
+func (v *volume) isAt(seen sighting) bool {
+	return seen.agent == v.rec.Agent || seen.address == address{v.rec.Host, v.rec.AgentUrl}
+}
+
+// isCopiedAt reports whether a sighting is on a clone of the volume's machine. That has outdated data, so it must not
+// stand in for the original.
+func (v *volume) isCopiedAt(seen sighting) bool {
+	return v.rec.Cloned && !v.rec.IsLeaving() && !v.isAt(seen)
 }
 
 // hasCensus reports whether the current master has listed its agents.
@@ -104,6 +123,9 @@ func (vs *volumes) compare(set *volumeSet) {
 
 func (vs *volumes) compareVolume(v *volume) {
 	c := &vs.census
+	if c.cloned[v.rec.Id] && !v.rec.Cloned {
+		vs.editVolume(v).Cloned = true
+	}
 	seen, isSeen := c.byID[v.rec.Id]
 	isShown, isConnected := c.agents[v.rec.Agent]
 	isReplaced := !isConnected && c.addresses[address{v.rec.Host, v.rec.AgentUrl}] != ""

@@ -2,6 +2,7 @@ package core
 
 import (
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -107,4 +108,55 @@ func TestVolumes_ALaunchDrawsOnTheReservationThatStays(t *testing.T) {
 	c.must(c.database(1, 1, mountVolume, dataVolume))
 	c.requireVolumes(firstInUse, "0 wal ready 200GiB/mnt/small in use")
 	require.Equal(t, "data", c.inUse[c.volumes()[0].Id].Volumes[0].Name)
+}
+
+// withClonedAgent returns a database whose agent has been cloned with its volume.
+func withClonedAgent(t *testing.T) (c *storageCluster, original, clone *clusterAgent) {
+	t.Parallel()
+	c = newStorageCluster(t, 2)
+	c.must(c.service(database, 1, withData, `"constraints":["host in (a1, a2)"]`))
+	original, clone = c.agent(c.volumes()[0].Agent), c.agent("a0")
+	c.reserved[clone] = slices.Clone(c.reserved[original])
+	c.reoffer(clone)
+	c.run(1)
+	return c, original, clone
+}
+
+func (c *storageCluster) setUp(a *clusterAgent, isUp bool) {
+	a.up = isUp
+	c.reoffer(a)
+	c.run(20)
+}
+
+func TestVolumes_DoNotMoveToACloneOfTheirAgent(t *testing.T) {
+	c, original, clone := withClonedAgent(t)
+	before := c.volumes()[0]
+	c.failOver()
+	c.setUp(original, false)
+	require.Empty(t, clone.tasks)
+	require.Equal(t, api.VolumeUnreachable, c.volumes()[0].Status())
+	c.setUp(original, true)
+	require.Equal(t, before.Agent, c.volumes()[0].Agent)
+	require.Equal(t, before.Task, c.ready(database)[0].Id)
+}
+
+func TestVolumes_FollowAClonedAgentToItsNewID(t *testing.T) {
+	c, original, clone := withClonedAgent(t)
+	c.play(Rescinded{original.offer})
+	original.name, original.tasks, original.used = "second", map[string]int64{}, 0
+	c.run(20)
+	require.Empty(t, clone.tasks)
+	require.Len(t, original.tasks, 1)
+}
+
+func TestVolumes_ACloneIsFoundOnceTheOriginalIsForgotten(t *testing.T) {
+	c, original, clone := withClonedAgent(t)
+	id := c.volumes()[0].Id
+	c.must(PauseJob{Job: database})
+	c.setUp(original, false)
+	c.must(RemoveVolume{ID: id, Forget: true})
+	c.must(c.service(database, 1, withData))
+	c.must(ReattachVolume{ID: id})
+	c.must(ResumeJob{Job: database})
+	require.Len(t, clone.tasks, 1)
 }

@@ -114,6 +114,7 @@ type Volume struct {
 	Attributes    map[string]string `protobuf:"bytes,25,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its agent
 	Evicted       bool              `protobuf:"varint,26,opt,name=evicted,proto3" json:"evicted,omitempty"`                                                                                // a drain has stopped its instance, which has not served since
 	DrainList     string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
+	Cloned        bool              `protobuf:"varint,28,opt,name=cloned,proto3" json:"cloned,omitempty"`                                                                                  // two machines have had it at once, so it stays at its address
 	AbandonedAt   int64             `protobuf:"varint,50,opt,name=abandoned_at,proto3" json:"abandoned_at,omitempty"`                                                                      // the same for volumes that were abandoned together
 	Forced        bool              `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                                                                                  // it is removed without verification
 	ExecFailure   string            `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`                                                                       // why its last task for `volume exec` ended early
@@ -350,6 +351,13 @@ func (x *Volume) GetDrainList() string {
 	return ""
 }
 
+func (x *Volume) GetCloned() bool {
+	if x != nil {
+		return x.Cloned
+	}
+	return false
+}
+
 func (x *Volume) GetAbandonedAt() int64 {
 	if x != nil {
 		return x.AbandonedAt
@@ -431,7 +439,7 @@ var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xfc\b\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\x94\t\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -466,7 +474,8 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\aevicted\x18\x1a \x01(\bR\aevicted\x12\x1e\n" +
 	"\n" +
 	"drain_list\x18\x1b \x01(\tR\n" +
-	"drain_list\x12\"\n" +
+	"drain_list\x12\x16\n" +
+	"\x06cloned\x18\x1c \x01(\bR\x06cloned\x12\"\n" +
 	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12\x16\n" +
 	"\x06forced\x183 \x01(\bR\x06forced\x12\"\n" +
 	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12\x1e\n" +
