@@ -87,9 +87,7 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 		return Result{Job: v.rec.Job}, nil
 	}
 	j, instance := vs.jobByKey[v.rec.Job], v.rec.Instance
-	all := slices.DeleteFunc(slices.Clone(v.set.all), func(other *volume) bool {
-		return other != v && !v.rec.BelongsWith(other.rec)
-	})
+	all := v.withSiblings()
 	for _, each := range all {
 		if each.rec.Status() != api.VolumeOrphaned {
 			return Result{}, conflict("volume %s cannot be reattached: it %s", each.rec.Id, each.condition())
@@ -99,26 +97,46 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 		return Result{}, conflict("instance %d cannot return to volume %s: %s. If you mean that, pause the job first",
 			instance, id, obstacle)
 	}
-	isWanted := func(each *volume) bool {
-		return int(instance) < j.statefulInstances() && j.target().class.hasVolume(each.rec.Name)
-	}
-	if slices.ContainsFunc(all, isWanted) {
+	if slices.ContainsFunc(all, j.wantsVolume) {
 		if rule := vs.returnObstacle(j.target().class, v); rule != "" {
 			return Result{}, conflict("instance %d cannot return to volume %s: %s; change the rule or move the other "+
 				"tasks first", instance, id, rule)
 		}
 	}
 	for _, each := range all {
+		vs.editVolume(each).ReattachedIn = vs.cluster.Incarnation
+	}
+	vs.giveBack(v, all)
+	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
+}
+
+// withSiblings returns an abandoned volume, and the others that its instance has used with it.
+func (v *volume) withSiblings() []*volume {
+	return slices.DeleteFunc(slices.Clone(v.set.all), func(other *volume) bool {
+		isSibling := other.rec.Name != v.rec.Name && v.rec.BelongsWith(other.rec)
+		return other != v && !isSibling
+	})
+}
+
+// wantsVolume reports whether the spec of a job, which may be nil, has the instance and the name of a volume.
+func (j *job) wantsVolume(v *volume) bool {
+	return int(v.rec.Instance) < j.statefulInstances() && j.target().class.hasVolume(v.rec.Name)
+}
+
+// giveBack attaches all of v.withSiblings to their instance, and abandons the volumes in their place.
+func (vs *volumes) giveBack(v *volume, all []*volume) {
+	j, instance := vs.jobByKey[v.rec.Job], v.rec.Instance
+	for _, each := range all {
 		pins := j == nil || j.target().class.hasVolume(each.rec.Name)
 		for _, rival := range v.set.attached(instance) {
 			if rival.rec.Name == each.rec.Name || pins && rival.rec.Agent != each.rec.Agent {
-				vs.abandon(rival, "its instance has volume "+id+" again")
+				vs.abandon(rival, "its instance has volume "+v.rec.Id+" again")
 			}
 		}
 		rec := vs.editVolume(each)
 		rec.Abandoned, rec.AbandonedAt, rec.RemoveFailure = false, 0, ""
 		rec.Orphaned = "it was reattached, and its instance has yet to use it"
-		if isWanted(each) { // otherwise the rules are checked once it is
+		if j.wantsVolume(each) { // otherwise the rules are checked once it is
 			rec.Orphaned = ""
 		}
 		v.set.byInstance[instance] = insertByAge(v.set.attached(instance), each)
@@ -126,7 +144,6 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 	}
 	vs.updateResidents(v.set) // the next request has to see it
 	vs.skipBackoff(v, v.describe("was reattached"))
-	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
 }
 
 // reattachObstacle returns why the instance of a job, which may be nil, should not restart on some old volumes, or "".

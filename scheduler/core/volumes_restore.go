@@ -3,11 +3,14 @@ package core
 import (
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 // A backup lacks a `volume exec` that began after it, and the pause of the job that kept its instance off the volume.
 // So the first launch on a volume after a restore waits for a list of tasks that covers its agent. Mesos also lists
 // ended tasks, so it does not matter whether the command still runs, or an earlier leader has killed it.
+// The list also shows a `volume reattach` that the backup lacks.
 
 // needsRestoreCheck reports whether a command that the state does not know may have been the last task on a volume.
 func (s *state) needsRestoreCheck(v *volume) bool {
@@ -41,6 +44,7 @@ func (vs *volumes) restoreCheckWait(t *task) string {
 
 // checkVolumes pauses each job whose instance would be the next task on a volume after an unknown command.
 func (o *oneOffs) checkVolumes(list Tasks) {
+	o.volumes.repeatReattachments(list)
 	lastOn := map[string]ListedTask{} // by volume
 	for _, t := range list.Tasks {
 		if t.Volume != "" && isLaterID(t.ID, lastOn[t.Volume].ID) {
@@ -85,4 +89,42 @@ func (o *oneOffs) pauseAfterUnknownCommand(owner *job, v *volume, task string) {
 	rec := o.editVolume(v)
 	rec.Task = task
 	rec.ExecFailure = "it " + problem + ", so " + v.rec.Job + " is paused"
+}
+
+// repeatReattachments gives each instance the volumes that it has used last, if the restored state abandons them.
+func (vs *volumes) repeatReattachments(list Tasks) {
+	lastUse := map[string]string{} // the last task of an instance, by volume
+	for _, t := range list.Tasks {
+		v := vs.storage.byID[t.Volume]
+		if v != nil && !strings.HasPrefix(t.Name, OneOffPrefix(v.rec.Job)) && isLaterID(t.ID, lastUse[t.Volume]) {
+			lastUse[t.Volume] = t.ID
+		}
+	}
+	for _, id := range sortedKeys(lastUse) {
+		v := vs.storage.byID[id]
+		isAvailable := v.rec.Abandoned && v.rec.Status() == api.VolumeOrphaned
+		if isAvailable && vs.isReplaceableAfterRestore(v, list) && v.wasUsedLast(lastUse) {
+			vs.giveBack(v, v.withSiblings())
+		}
+	}
+}
+
+// isReplaceableAfterRestore reports whether only the restore has chosen the volumes in the place of an abandoned one,
+// and the list has their tasks.
+func (vs *volumes) isReplaceableAfterRestore(v *volume, list Tasks) bool {
+	rival := v.set.named(v.rec.Instance, v.rec.Name)
+	if rival == nil || !vs.needsRestoreCheck(rival) || rival.rec.ReattachedIn == vs.cluster.Incarnation {
+		return false
+	}
+	_, isCovered := list.Agents[rival.rec.Agent]
+	return isCovered
+}
+
+// wasUsedLast reports whether a task that the state does not know has run on a volume after all others of its instance.
+func (v *volume) wasUsedLast(lastUse map[string]string) bool {
+	task := lastUse[v.rec.Id]
+	return !slices.ContainsFunc(v.set.all, func(each *volume) bool {
+		hasLaterTask := !isLaterID(task, each.rec.Task) || isLaterID(lastUse[each.rec.Id], task)
+		return each.rec.Instance == v.rec.Instance && hasLaterTask
+	})
 }

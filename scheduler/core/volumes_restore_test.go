@@ -145,3 +145,46 @@ func TestRestore_ForgetsAVolumeWhoseRemovalHasFinished(t *testing.T) {
 	c.run(330)
 	c.requireVolumes()
 }
+
+// reattachAfterBackup returns a database that has gone back to its first volume since the backup.
+func reattachAfterBackup(t *testing.T, isAbandonedInBackup bool) *restoredCluster {
+	c := newRestoredCluster(t)
+	c.must(c.database(1, 1, dataVolume))
+	c.backup = maps.Clone(c.records)
+	c.must(AbandonVolume{ID: c.volumes()[0].Id})
+	if isAbandonedInBackup {
+		c.backup = maps.Clone(c.records)
+	}
+	c.must(ReattachVolume{ID: c.volumes()[0].Id})
+	return c
+}
+
+func TestRestore_KeepsAVolumeThatWasReattachedAfterTheBackup(t *testing.T) {
+	for name, isAbandonedInBackup := range map[string]bool{"abandoned before": true, "abandoned after": false} {
+		t.Run(name, func(t *testing.T) {
+			c := reattachAfterBackup(t, isAbandonedInBackup)
+			before := len(c.launched)
+			c.restoreBackup(false)
+			c.run(330)
+			c.requireVolumes(firstInUse, "0 data orphaned 10GiB")
+			require.Len(t, c.launched, before+1, "no task starts on the other volume")
+		})
+	}
+}
+
+func TestRestore_KeepsAVolumeThatIsReattachedAfterIt(t *testing.T) {
+	c := newRestoredCluster(t)
+	c.must(c.database(1, 1, dataVolume))
+	c.must(PauseJob{Job: database})
+	c.backup = maps.Clone(c.records)
+	c.must(AbandonVolume{ID: c.volumes()[0].Id})
+	c.must(ResumeJob{Job: database})
+	c.restoreBackup(false)
+	c.run(330)
+	require.True(t, c.volumes()[0].Abandoned)
+
+	c.must(ReattachVolume{ID: c.volumes()[0].Id})
+	c.failOver()
+	c.must(ResumeJob{Job: database})
+	c.requireVolumes(firstInUse, "0 data orphaned 10GiB")
+}

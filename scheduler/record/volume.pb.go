@@ -116,6 +116,7 @@ type Volume struct {
 	DrainList     string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
 	Cloned        bool              `protobuf:"varint,28,opt,name=cloned,proto3" json:"cloned,omitempty"`                                                                                  // two machines have had it at once, so it stays at its address
 	AbandonedAt   int64             `protobuf:"varint,50,opt,name=abandoned_at,proto3" json:"abandoned_at,omitempty"`                                                                      // the same for volumes that were abandoned together
+	ReattachedIn  string            `protobuf:"bytes,61,opt,name=reattached_in,proto3" json:"reattached_in,omitempty"`                                                                     // the incarnation in which a user last reattached it
 	Forced        bool              `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                                                                                  // it is removed without verification
 	ExecFailure   string            `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`                                                                       // why its last task for `volume exec` ended early
 	PausesJob     bool              `protobuf:"varint,60,opt,name=pauses_job,proto3" json:"pauses_job,omitempty"`                                                                          // that task was interrupted while the job was quarantined, and so could not be paused yet
@@ -365,6 +366,13 @@ func (x *Volume) GetAbandonedAt() int64 {
 	return 0
 }
 
+func (x *Volume) GetReattachedIn() string {
+	if x != nil {
+		return x.ReattachedIn
+	}
+	return ""
+}
+
 func (x *Volume) GetForced() bool {
 	if x != nil {
 		return x.Forced
@@ -439,7 +447,7 @@ var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\x94\t\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xba\t\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -476,7 +484,8 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"drain_list\x18\x1b \x01(\tR\n" +
 	"drain_list\x12\x16\n" +
 	"\x06cloned\x18\x1c \x01(\bR\x06cloned\x12\"\n" +
-	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12\x16\n" +
+	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12$\n" +
+	"\rreattached_in\x18= \x01(\tR\rreattached_in\x12\x16\n" +
 	"\x06forced\x183 \x01(\bR\x06forced\x12\"\n" +
 	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12\x1e\n" +
 	"\n" +
