@@ -236,12 +236,24 @@ func (o *oneOffs) conclude(j *job) bool {
 	case done.rec.State != runSucceeded && v.verifiedUntil < o.now:
 		failure = cmp.Or(done.rec.Reason, "its task has failed")
 	}
-	if failure != "" && j.oneOff() == api.OneOffExec {
+	switch isExec := j.oneOff() == api.OneOffExec; {
+	case failure != "" && isExec:
 		o.failCommand(v, cmp.Or(done, j.runs.first), validText(failure))
-	} else if failure != "" {
+	case failure != "":
 		o.failVerification(v, j, validText(failure))
+	case done != nil && isExec:
+		o.completeCommand(j)
 	}
 	return failure != "" || done != nil
+}
+
+// completeCommand lets the volumes of a command return to their instance, even if an earlier one was interrupted.
+func (o *oneOffs) completeCommand(j *job) {
+	for _, v := range o.storage.byJob[j.rec.Key].attached(0) {
+		if v.rec.HalfDone {
+			o.editVolume(v).HalfDone = false
+		}
+	}
 }
 
 // failCommand records why the run of a command, which may be nil, has failed. If the command may have changed part of
@@ -250,12 +262,15 @@ func (o *oneOffs) failCommand(v *volume, r *run, failure string) {
 	mayBeHalfDone := r != nil && r.rec.StartedAt != 0
 	if mayBeHalfDone && o.pauseOwner(v) {
 		failure += "; the command may be half done, so " + v.rec.Job + " is paused"
+	} else if mayBeHalfDone && v.rec.HalfDone {
+		failure += "; the command may be half done, so the volume stays orphaned until another one has completed"
 	}
 	o.editVolume(v).ExecFailure = failure
 }
 
 // pauseOwner pauses the job of a volume whose command was interrupted, and reports whether the job needs that. A
-// quarantined job cannot be changed, so its volume remembers the pause.
+// quarantined job cannot be changed, so its volume remembers the pause. If the volume is orphaned, the job's other
+// instances keep running, and only its own is kept from it.
 func (o *oneOffs) pauseOwner(v *volume) bool {
 	isQuarantined := o.quarantined.jobs[v.rec.Job] != nil
 	o.editVolume(v).PausesJob = isQuarantined
@@ -264,6 +279,7 @@ func (o *oneOffs) pauseOwner(v *volume) bool {
 	}
 	owner := o.jobByKey[v.rec.Job]
 	if owner == nil || owner.rec.Removing || !v.isNeeded() {
+		o.editVolume(v).HalfDone = v.rec.IsAttached()
 		return false
 	}
 	reason := "a command on volume " + v.rec.Id + " " + halfDone + ": check the data before you resume the job"

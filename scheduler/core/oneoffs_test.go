@@ -269,3 +269,29 @@ func TestExecVolume_AnInterruptionPausesTheJobAfterItsQuarantine(t *testing.T) {
 	c.run(20)
 	require.Len(t, c.ready(database), 1, "it is paused only once")
 }
+
+func TestExecVolume_AnInterruptionKeepsAnOrphanFromItsInstance(t *testing.T) {
+	for name, orphan := range map[string]Op{
+		"scaled down": ScaleJob{Job: database},
+		"removed":     RemoveJob{Job: database},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := withDatabase(t, 1)
+			c.must(orphan)
+			c.must(c.execOnFirst(1))
+			c.endOnFirst(MesosFailed)
+			c.run(20)
+			c.failOver()
+			c.must(c.database(2, 1, dataVolume))
+			c.must(ScaleJob{Job: database, Instances: 2})
+			c.requireVolumes("0 data orphaned 10GiB", secondInUse)
+			require.Contains(t, c.volumes()[0].ExecFailure, "may be half done")
+			require.Contains(t, c.pendingReason(), "may be half done")
+
+			c.must(c.execOnFirst(1))
+			c.endOnFirst(MesosFinished)
+			c.run(20)
+			c.requireVolumes(firstInUse, secondInUse)
+		})
+	}
+}

@@ -56,6 +56,9 @@ func (vs *volumes) isOnlyForRollback(v *volume) bool {
 
 // refusalOf returns why a volume stays orphaned although a class wants it, or "".
 func (vs *volumes) refusalOf(cl *class, v *volume) string {
+	if v.rec.HalfDone {
+		return "a command on it " + halfDone + ": repair or check the data with `perigee volume exec " + v.rec.Id + "`"
+	}
 	if !vs.hasCensus() && !v.isForRollback { // the rules need the agents' attributes
 		return v.rec.Orphaned
 	}

@@ -135,6 +135,7 @@ func (vs *volumes) giveBack(v *volume, all []*volume) {
 		}
 		rec := vs.editVolume(each)
 		rec.Abandoned, rec.AbandonedAt, rec.RemoveFailure = false, 0, ""
+		rec.HalfDone = false
 		rec.Orphaned = "it was reattached, and its instance has yet to use it"
 		if j.wantsVolume(each) { // otherwise the rules are checked once it is
 			rec.Orphaned = ""

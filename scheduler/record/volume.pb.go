@@ -120,6 +120,7 @@ type Volume struct {
 	Forced        bool              `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                                                                                  // it is removed without verification
 	ExecFailure   string            `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`                                                                       // why its last task for `volume exec` ended early
 	PausesJob     bool              `protobuf:"varint,60,opt,name=pauses_job,proto3" json:"pauses_job,omitempty"`                                                                          // that task was interrupted while the job was quarantined, and so could not be paused yet
+	HalfDone      bool              `protobuf:"varint,62,opt,name=half_done,proto3" json:"half_done,omitempty"`                                                                            // such a task was interrupted while it was orphaned, and none has completed since
 	RemoveFailure string            `protobuf:"bytes,53,opt,name=remove_failure,proto3" json:"remove_failure,omitempty"`                                                                   // why its last removal was called off
 	// Of the last task that ran on it, for one-off tasks after the job is gone.
 	Image       string `protobuf:"bytes,54,opt,name=image,proto3" json:"image,omitempty"`
@@ -394,6 +395,13 @@ func (x *Volume) GetPausesJob() bool {
 	return false
 }
 
+func (x *Volume) GetHalfDone() bool {
+	if x != nil {
+		return x.HalfDone
+	}
+	return false
+}
+
 func (x *Volume) GetRemoveFailure() string {
 	if x != nil {
 		return x.RemoveFailure
@@ -447,7 +455,7 @@ var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xba\t\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xd8\t\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -490,7 +498,8 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12\x1e\n" +
 	"\n" +
 	"pauses_job\x18< \x01(\bR\n" +
-	"pauses_job\x12&\n" +
+	"pauses_job\x12\x1c\n" +
+	"\thalf_done\x18> \x01(\bR\thalf_done\x12&\n" +
 	"\x0eremove_failure\x185 \x01(\tR\x0eremove_failure\x12\x14\n" +
 	"\x05image\x186 \x01(\tR\x05image\x12\"\n" +
 	"\fimage_config\x187 \x01(\fR\fimage_config\x12\x12\n" +

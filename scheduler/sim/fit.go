@@ -79,6 +79,9 @@ func (f fit) obstacle(at site) string {
 	if f.pin != "" && f.pin != at.id || slices.ContainsFunc(own, isElsewhere) {
 		return "it belongs to another agent"
 	}
+	if slices.ContainsFunc(own, (*record.Volume).GetHalfDone) {
+		return "a command on its volume was interrupted"
+	}
 	if reason := cmp.Or(f.agentObstacle(at), f.roomObstacle(at, own)); reason != "" {
 		return reason
 	}
