@@ -34,6 +34,9 @@ type Config struct {
 	ProgramDigest string
 	// LaunchTimeout is how long a subscribed executor waits for its first task.
 	LaunchTimeout time.Duration
+	// StuckTimeout is how long a main process, sidecar or hook may take to exit after SIGKILL. The kernel needs some
+	// time to free a large process, whose ports and memory are in use until then.
+	StuckTimeout time.Duration
 	// Lifetime is how long an executor accepts further tasks.
 	Lifetime time.Duration
 	// AgentIP is the address that the agent was started with, or "".
@@ -77,6 +80,7 @@ func ReadConfig(getenv func(string) string, environ []string) (Config, error) {
 
 		Environment:   inheritedEnv(environ),
 		LaunchTimeout: duration("PERIGEE_LAUNCH_TIMEOUT", time.Minute),
+		StuckTimeout:  duration("PERIGEE_STUCK_TIMEOUT", time.Minute),
 		Lifetime:      duration("PERIGEE_LIFETIME", time.Hour),
 	}
 	if v := getenv("PERIGEE_CACHE_SIZE"); v != "" {

@@ -7,7 +7,6 @@ import (
 	"log"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -92,11 +91,12 @@ func (t *task) runHook(h api.Hook, env []string) (problem string) {
 			m.State, m.logs, m.Restarts = api.ProcessRunning, logs, failures
 		})
 		inTime := t.budget.wait(p.Done(), start, h.Timeout.Std())
-		_ = p.Signal(syscall.SIGKILL) // also kills the rest of its process group
-		<-p.Done()
+		stuckErr := p.Kill(t.config.StuckTimeout) // also kills the rest of its process group
 		exit, state := p.Exit(), api.ProcessFailed
 		message := fmt.Sprintf("%s after %s", exit, api.Duration(roundDuration(time.Since(start))))
 		switch {
+		case stuckErr != nil:
+			message = stuckErr.Error()
 		case !inTime:
 			message = fmt.Sprintf("killed: it was still running after %s",
 				api.Duration(roundDuration(time.Since(start))))

@@ -25,6 +25,7 @@ type sidecar struct {
 	policy restartPolicy
 	fail   context.CancelCauseFunc // ends the task
 	logs   *process.Logs
+	last   *process.Process // nil until one has started
 
 	ctx        context.Context // done when the sidecar must stop
 	cancel     context.CancelFunc
@@ -128,7 +129,7 @@ func (s *sidecar) run() {
 		switch {
 		case action == actionRestart:
 			s.recordExit(api.ProcessRestarting, exit, message)
-			if !s.awaitRestart(wait) {
+			if !s.awaitLastExit() || !s.awaitRestart(wait) {
 				if exit == nil || !exit.OK() {
 					s.downReason = withLastLine(message, s.logs)
 				}
@@ -151,6 +152,20 @@ func (s *sidecar) run() {
 			close(s.ready)
 		}
 		return
+	}
+}
+
+// awaitLastExit waits for a process that has outlasted SIGKILL, so that such processes do not pile up. It reports false
+// if the sidecar is stopped meanwhile.
+func (s *sidecar) awaitLastExit() bool {
+	if s.last == nil {
+		return true
+	}
+	select {
+	case <-s.last.Done():
+		return true
+	case <-s.ctx.Done():
+		return false
 	}
 }
 
@@ -231,6 +246,7 @@ func (s *sidecar) runOnce() (*process.Exit, string) {
 		return nil, err.Error()
 	}
 	log.Printf("started sidecar %s as process %d", s.Name, p.Pid)
+	s.last = p
 	c = beside(c, p)
 	s.t.siblings.Store(s.Name, execserver.Sibling{Command: c, Done: p.Done()})
 	defer s.t.siblings.Delete(s.Name)

@@ -52,7 +52,8 @@ func (t *task) stopProcess(p *process.Process) string {
 	return t.terminate(p)
 }
 
-// terminate stops a process group with its stop signal, and after the grace period with SIGKILL.
+// terminate stops a process group with its stop signal, and after the grace period with SIGKILL. If the process is
+// stuck in the kernel, terminate returns before it has exited: it will run no more code, and must not block the task.
 func (t *task) terminate(p *process.Process) string {
 	signaledAt, signal := time.Now(), process.SignalName(p.StopSignal())
 	gone := make(chan struct{})
@@ -70,10 +71,9 @@ func (t *task) terminate(p *process.Process) string {
 		return fmt.Sprintf("stopped: %s %s after %s",
 			p.Exit(), api.Duration(roundDuration(time.Since(signaledAt))), signal)
 	}
-	if err := p.Signal(syscall.SIGKILL); err != nil {
-		log.Print(err)
+	if err := p.Kill(t.config.StuckTimeout); err != nil {
+		return err.Error()
 	}
-	<-p.Done()
 	return fmt.Sprintf("killed: it was still running %s after %s",
 		api.Duration(roundDuration(time.Since(signaledAt))), signal)
 }

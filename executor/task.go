@@ -390,7 +390,9 @@ func (t *task) watch(ctx context.Context, p *process.Process, start time.Time) o
 	}
 	o := outcome{state: agent.Failed, message: abort.message, reason: abort.reason, logs: abort.logs}
 	t.reportIfSlow(o)
-	t.stopProcess(p)
+	if message := t.stopProcess(p); !isClosed(p.Done()) {
+		o.message += "; " + message
+	}
 	o.exit = new(p.Exit())
 	return o
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/signal"
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -44,8 +46,28 @@ type Process struct {
 // Done returns a channel that is closed when the process has exited and was reaped.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Exit returns how the process ended. It must be called only after Done.
-func (p *Process) Exit() Exit { return p.exit }
+// Exit returns how the process ended. It must be called only after Done or Kill. A stuck process counts as killed.
+func (p *Process) Exit() Exit {
+	select {
+	case <-p.done:
+		return p.exit
+	default:
+		return Exit{syscall.WaitStatus(syscall.SIGKILL)}
+	}
+}
+
+// Kill kills the process group, and waits for the process. It returns a *StuckError if that outlasts the timeout.
+func (p *Process) Kill(timeout time.Duration) error {
+	if err := p.Signal(syscall.SIGKILL); err != nil {
+		log.Print(err)
+	}
+	select {
+	case <-p.done:
+		return nil
+	case <-time.After(timeout):
+		return &StuckError{p}
+	}
+}
 
 // Signal signals the process group. It returns nil if the group no longer exists.
 func (p *Process) Signal(s syscall.Signal) error {

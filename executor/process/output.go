@@ -45,19 +45,13 @@ func (c *Children) Output(ctx context.Context, command Command, limit int) (Exit
 	case <-p.Done():
 		// Kill its background processes, which may still have the pipe open.
 	}
-	_ = p.Signal(syscall.SIGKILL)
-	select {
-	case <-p.Done():
-	case <-time.After(stuckTimeout):
-	}
+	err = p.Kill(stuckTimeout)
 	if out == nil {
 		out = drainTail(r, tail)
 	}
 	r.Close()
-	select {
-	case <-p.Done():
-	default:
-		return Exit{}, out, &StuckError{p}
+	if err != nil {
+		return Exit{}, out, err
 	}
 	if ctx.Err() != nil {
 		return p.Exit(), out, context.Cause(ctx)
