@@ -31,6 +31,7 @@ type sidecar struct {
 	cancel     context.CancelFunc
 	startedAt  time.Time // first start
 	started    bool
+	restarts   int
 	fatal      bool          // it cannot start on this agent, and has failed the task
 	ready      chan struct{} // closed when the next process may start
 	done       chan struct{} // closed when it will not run again
@@ -136,7 +137,9 @@ func (s *sidecar) run() {
 				s.t.processes.set(s.Name, func(m *processEntry) { m.State = api.ProcessStopped })
 				return
 			}
-			s.t.processes.set(s.Name, func(m *processEntry) { m.Restarts++ })
+			s.killDaemons(exit == nil || !exit.OK())
+			s.restarts++
+			s.t.processes.set(s.Name, func(m *processEntry) { m.Restarts = s.restarts })
 			continue
 		case exit != nil && exit.OK():
 			s.recordExit(api.ProcessFinished, exit, message)
@@ -241,6 +244,7 @@ func (s *sidecar) runOnce() (*process.Exit, string) {
 		s.started, s.startedAt = true, start
 	}
 	c.Name = s.Name
+	c.Env = append(c.Env, startVariable+"="+s.startID())
 	p, err := s.t.children.Start(c)
 	if err != nil {
 		return nil, err.Error()
