@@ -41,6 +41,8 @@ type fakeAgent struct {
 	containers map[string]*fakeContainer // nested containers by ID
 	sandbox    string                    // of the executor
 	cgroups2   bool                      // it has the bug of Mesos's isolator for cgroups v2
+	// The connection of the first launch breaks, and leaves a container without a process.
+	breaksFirstLaunch bool
 	// If not nil: closed when an image is pulled, which takes until pulled is closed.
 	pulls  chan struct{}
 	pulled chan struct{}

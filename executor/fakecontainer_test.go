@@ -76,13 +76,19 @@ func (a *fakeAgent) serveContainer(w http.ResponseWriter, req *http.Request, nam
 		a.fail("%s of %+v", name, call.ID)
 	}
 	a.mu.Lock()
-	c := a.containers[call.ID.Value]
+	c, exists := a.containers[call.ID.Value]
+	isFirst := a.calls[name] == 1
 	a.mu.Unlock()
 	launches, share := strings.HasPrefix(name, "LAUNCH_"), call.Container.Linux.ShareCgroups
 	switch {
 	case name == "LAUNCH_NESTED_CONTAINER" && a.pulls != nil:
 		close(a.pulls)
 		<-a.pulled
+	case launches && isFirst && a.breaksFirstLaunch:
+		a.change(func() { a.containers[call.ID.Value] = nil })
+		panic(http.ErrAbortHandler)
+	case launches && exists:
+		w.WriteHeader(http.StatusAccepted)
 	case launches && a.cgroups2 && (share == nil || *share):
 		http.Error(w, "Collect failed: Failed to prepare controllers: Unknown container", http.StatusBadRequest)
 	case launches && a.cgroups2 && (name != "LAUNCH_CONTAINER" || len(call.Resources) < 2):

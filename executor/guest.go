@@ -93,6 +93,16 @@ func (t *task) launchGuest(ctx context.Context, image string) (*nested.Namespace
 // launchContainer launches a nested container from image and enters its mount namespace. The returned function leaves
 // the namespace and removes the container.
 func (t *task) launchContainer(ctx context.Context, image string) (*nested.Namespace, func(), error) {
+	for {
+		ns, leave, err := t.launchContainerOnce(ctx, image)
+		if !errors.Is(err, agent.ErrInterrupted) || ctx.Err() != nil {
+			return ns, leave, err
+		}
+		log.Printf("retrying with a new container: %v", err)
+	}
+}
+
+func (t *task) launchContainerOnce(ctx context.Context, image string) (*nested.Namespace, func(), error) {
 	if os.Getuid() != 0 {
 		return nil, nil, fmt.Errorf("that %w", errNeedsRoot)
 	}
@@ -115,16 +125,18 @@ func (t *task) launchContainer(ctx context.Context, image string) (*nested.Names
 		t.removals.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
 			defer cancel()
-			if err := t.session.Remove(ctx, id); err != nil {
-				log.Printf("remove container %s: %v", id, err)
-				t.removalFailed.Store(true)
-			}
+			t.removeContainer(ctx, id)
 		})
 	}
 	start := time.Now()
 	var ns *nested.Namespace
 	if err = t.session.Launch(ctx, id, c); err == nil {
 		ns, err = listener.Enter(ctx)
+	}
+	if errors.Is(err, agent.ErrInterrupted) {
+		t.removeContainer(ctx, id) // first, or its init process could report to the next listener
+		listener.Close()
+		return nil, nil, err
 	}
 	if err != nil {
 		err = cmp.Or(t.launchError(id), err)
@@ -134,6 +146,14 @@ func (t *task) launchContainer(ctx context.Context, image string) (*nested.Names
 	}
 	log.Printf("container %s has %s after %s", id, image, time.Since(start).Round(time.Millisecond))
 	return ns, func() { ns.Leave(); remove() }, nil
+}
+
+// removeContainer removes a nested container. It waits for a restarting agent until ctx is done.
+func (t *task) removeContainer(ctx context.Context, id string) {
+	if err := t.session.Remove(ctx, id); err != nil {
+		log.Printf("remove container %s: %v", id, err)
+		t.removalFailed.Store(true)
+	}
 }
 
 // launchError returns the error that Mesos's launch helper has written for a nested container, if there is one.

@@ -178,3 +178,15 @@ func TestGuests_WaitForAStartingAgent(t *testing.T) {
 	require.Equal(t, "a finished, x finished", r.states())
 	require.Zero(t, r.agent.containerCount())
 }
+
+// A restarted agent destroys a container whose image it was pulling. Until that is done, it responds to another launch
+// with the same ID with 202 Accepted, and starts nothing.
+func TestGuests_AgentRestartsWhileItPullsTheImage(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	d := withGuest("true", api.Sidecar{Args: []string{"/image"}, OnExit: api.ExitNext})
+	r := start(t, d, option{agent: func(a *fakeAgent) { a.breaksFirstLaunch = true }})
+	require.Equal(t, 0, r.exit())
+	require.Equal(t, "a finished", r.states())
+	require.Zero(t, r.agent.containerCount())
+}

@@ -75,6 +75,10 @@ func (c *Container) info() object {
 	}
 }
 
+// ErrInterrupted means that the agent did not respond to a launch. Another attempt needs a new ID: a restarted agent
+// destroys a container that it was preparing, and meanwhile accepts launches with that ID without starting anything.
+var ErrInterrupted = errors.New("the agent did not respond")
+
 // Launch launches a nested container. It returns once the agent has pulled the image, which can take minutes. The
 // caller must call Remove even if Launch fails.
 func (s *Session) Launch(ctx context.Context, id string, c Container) error {
@@ -83,7 +87,10 @@ func (s *Session) Launch(ctx context.Context, id string, c Container) error {
 	if c.OwnCgroups { // only this call takes resources; the same ACLs apply
 		name, params["resources"] = "LAUNCH_CONTAINER", initResources()
 	}
-	_, err := s.containerCall(ctx, id, name, params)
+	code, err := s.callUntilStarted(ctx, id, name, params)
+	if code == 0 && retry.Sleep(ctx, s.backoff()/4) == nil {
+		return fmt.Errorf("%w: %w", ErrInterrupted, err)
+	}
 	if err != nil && strings.Contains(err.Error(), sharedCgroupsMessage) {
 		return ErrSharedCgroups
 	}
@@ -107,12 +114,23 @@ func (s *Session) Remove(ctx context.Context, id string) error {
 // containerCall sends an agent API call for a nested container, retrying while the agent restarts. It returns the HTTP
 // status.
 func (s *Session) containerCall(ctx context.Context, id, name string, params object) (code int, err error) {
+	for {
+		code, err = s.callUntilStarted(ctx, id, name, params)
+		if code != 0 || retry.Sleep(ctx, s.backoff()/4) != nil {
+			return code, err
+		}
+	}
+}
+
+// callUntilStarted is like containerCall, but retries only while the agent responds that it is starting. The status is
+// 0 if there was no response, so the call may have had an effect.
+func (s *Session) callUntilStarted(ctx context.Context, id, name string, params object) (code int, err error) {
 	parent, _ := s.container.Load().(string)
 	params["container_id"] = object{"value": id, "parent": identifier{parent}}
 	for {
 		code, err = s.callOnce(ctx, name, object{"type": name, strings.ToLower(name): params})
-		isRestarting := code == 0 || code == http.StatusServiceUnavailable || errors.Is(err, errNoRoute)
-		if !isRestarting || ctx.Err() != nil {
+		isStarting := code == http.StatusServiceUnavailable || errors.Is(err, errNoRoute)
+		if !isStarting || ctx.Err() != nil {
 			return code, err
 		}
 		retry.Sleep(ctx, s.backoff()/4)
