@@ -119,12 +119,17 @@ func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
 		return
 	}
 	next := &record.Probation{Since: rec.Since, Crashes: map[string]uint32{}}
-	hasCrashed := false
+	hasCrashed, beginsSeries, wasFailing := false, false, false
 	after := t.processes()
 	for _, sidecar := range t.judgedSidecars() {
 		name := sidecar.Name
 		next.Crashes[name] = probation.CountCrashes(rec.Crashes[name], before[name], after[name])
 		hasCrashed = hasCrashed || next.Crashes[name] > rec.Crashes[name]
+		beginsSeries = beginsSeries || probation.BeginsSeries(rec.Crashes[name], before[name], after[name])
+		wasFailing = wasFailing || probation.IsFailing(before[name])
+	}
+	if beginsSeries && !wasFailing { // a task's sidecars share one clock
+		next.Since = s.now
 	}
 	s.editTask(t).EditWaits().Probation = next
 	if verdict, problem := s.judgeSidecars(t); hasCrashed && verdict == probation.Fail {

@@ -122,3 +122,21 @@ func TestSidecars_PastFailureIsNoExcuse(t *testing.T) {
 	w.crash(oldProxied, 1, 1)
 	require.Contains(t, w.crash(newProxied, 3, 4), proxyFailure)
 }
+
+func TestSidecars_BriefOutageLateInABake(t *testing.T) {
+	w := newProxyWorld(t)
+	w.deploy(2, `"strategy":"canary","steps":[{"instances":1,"bake":"30m","checks":{"healthy":true}}]`)
+	burst := func() (out string) {
+		for n := 1; n <= 3; n++ {
+			out += w.report(newProxied, api.Process{State: api.ProcessRestarting, Failures: n}) + w.play("wait 1s")
+		}
+		return out
+	}
+	for range 2 {
+		w.play("wait 10m")
+		require.NotContains(t, burst()+w.recover(newProxied, 3), proxyFailure)
+	}
+	w.play("wait 6m")
+	require.NotContains(t, burst(), proxyFailure)
+	require.Contains(t, w.crash(newProxied, 4, 6), proxyFailure, "the crashes go on")
+}

@@ -6366,7 +6366,7 @@ func (x *TaskWaits) GetSecrets() string {
 // Probation counts the crashes of a task's sidecars that a deploy holds against it.
 type Probation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Since         int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`                                                                               // when the task's startup ends; earlier crashes do not count
+	Since         int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`                                                                               // when crashes begin to count: the end of the startup, or the first crash of a later series
 	Crashes       map[string]uint32      `protobuf:"bytes,2,rep,name=crashes,proto3" json:"crashes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // in a row, by sidecar
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

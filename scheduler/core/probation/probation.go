@@ -15,8 +15,8 @@ const (
 	// how long a deploy watches its first sidecars, as it would a main process without a check.
 	Startup = api.DefaultReadyAfter
 
-	// A sidecar keeps failing after maxCrashes in a row, but no sooner than minDuration after the startup, so that a
-	// short backoff does not turn a brief outage into a failed deploy.
+	// A sidecar keeps failing after maxCrashes in a row, but no sooner than minDuration after the first of them, so
+	// that a short backoff does not turn a brief outage into a failed deploy.
 	maxCrashes  = 3
 	minDuration = 10 * time.Second
 
@@ -39,7 +39,7 @@ type Sidecar struct {
 	Spec    api.Sidecar   // with defaults
 	Process api.Process   // as last reported
 	Crashes uint32        // see CountCrashes
-	Elapsed time.Duration // since the task's startup ended
+	Elapsed time.Duration // since the task's startup ended, or since the later crash that began a series
 }
 
 // Verdict judges a sidecar that Judged has returned.
@@ -71,6 +71,13 @@ func CountCrashes(crashes uint32, before, after api.Process) uint32 {
 		return uint32(max(after.Failures, 0))
 	}
 	return crashes + uint32(after.Failures-before.Failures)
+}
+
+// BeginsSeries reports whether a sidecar that was working has crashed, and none of its earlier crashes still counts.
+// The arguments are those of CountCrashes.
+func BeginsSeries(crashes uint32, before, after api.Process) bool {
+	wasReset := after.Failures <= before.Failures
+	return !IsFailing(before) && IsFailing(after) && (crashes == 0 || wasReset)
 }
 
 // IsFailing reports whether a sidecar has crashed, and has not recovered.
