@@ -143,6 +143,10 @@ func (c *Cache) copyVerified(ctx context.Context, e entry, file *os.File) (bool,
 	defer cached.Close()
 	defer BeginCopy(ctx)()
 	actual, err := cloneHashed(file, cached)
+	if isUnreadable(err) {
+		log.Printf("artifact cache: %v; downloading it again", err)
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}

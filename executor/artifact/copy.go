@@ -64,7 +64,7 @@ func (t *Tree) copyTo(ctx context.Context, sandbox Sandbox) (isReflink bool, err
 	sandbox.Manifest.addOriginal(t)
 	c := &treeCopy{from: t}
 	err = c.run(ctx, sandbox, ".")
-	err = t.checkStamp(c.stamp.Load(), err)
+	err = t.checkCopy(c.stamp.Load(), err)
 	if err != nil && isOneFile {
 		_ = sandbox.Root.Remove(t.file) // it may not exist
 	}

@@ -3,6 +3,7 @@ package artifact
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/fnv"
 	"log"
 	"os"
@@ -83,6 +84,21 @@ func (t *Tree) checkStamp(stamp uint64, err error) error {
 		return ErrDamaged
 	}
 	return err
+}
+
+// isUnreadable reports whether an error can come from a bad sector or a corrupt inode of a cached file. If it comes
+// from the sandbox instead, the next download fails in the same way.
+func isUnreadable(err error) bool {
+	return errors.Is(err, unix.EIO) || errors.Is(err, unix.EUCLEAN) || errors.Is(err, unix.EBADMSG)
+}
+
+// checkCopy is checkStamp for a copy, which has also read the content of the files.
+func (t *Tree) checkCopy(stamp uint64, err error) error {
+	if isUnreadable(err) {
+		t.discard()
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return t.checkStamp(stamp, err)
 }
 
 // discard keeps later tasks from using the tree, and makes it the first to be evicted.

@@ -175,3 +175,19 @@ func TestDamage_CleanersSeeThatATreeIsInUse(t *testing.T) {
 	requireAccessed()
 	require.NoError(t, tree.CheckFully())
 }
+
+func TestDamage_UnreadableFileIsDownloadedAgain(t *testing.T) {
+	t.Parallel()
+	c, body := newCache(t, 1<<30), []byte("app")
+	require.True(t, place(t, c, body))
+	shell(t, c.dir, "ln -sf /proc/self/mem "+digestOf(body)) // reading its start gives EIO, as a bad sector does
+	require.True(t, place(t, c, body))
+	require.False(t, place(t, c, body))
+}
+
+func TestDamage_UnreadableTreeIsDownloadedAgain(t *testing.T) {
+	t.Parallel()
+	c, s := newCache(t, 1<<30), serveArchive(t, regular("a"))
+	require.ErrorIs(t, mustTree(t, c, s).checkCopy(0, fmt.Errorf("a: %w", syscall.EIO)), ErrDamaged)
+	require.True(t, mustTree(t, c, s).IsNew())
+}
