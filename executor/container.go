@@ -1,10 +1,7 @@
 package executor
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"log"
 	"os"
 	"path/filepath"
@@ -159,16 +156,11 @@ func verifyProgram(digest string) error {
 	if digest == "" {
 		return nil
 	}
-	self, err := os.Open("/proc/self/exe")
+	got, err := fileDigest(selfProgram)
 	if err != nil {
 		return err
 	}
-	defer self.Close()
-	hash := sha256.New()
-	if _, err := io.Copy(hash, self); err != nil {
-		return err
-	}
-	if got := hex.EncodeToString(hash.Sum(nil)); got != digest {
+	if got != digest {
 		return fmt.Errorf("perigee-executor does not run the task: its SHA-256 is %s, expected %s", got, digest)
 	}
 	return nil

@@ -32,6 +32,8 @@ type shared struct {
 	maxFree     int64                // the most bytes that the sandbox's disk had available at the end of a task
 	pex         sharedPEXRoot
 
+	programCheck sync.Once // calls removeDamagedProgram
+
 	background sync.WaitGroup  // see inBackground
 	isExiting  context.Context // done when the executor has run its last task
 }

@@ -22,11 +22,15 @@ import (
 // spare.
 const maxCachedPrograms = 3
 
+// programsDir is the directory of those versions in the cache.
+const programsDir = "program"
+
 // cacheProgram stores this program in the agent's cache, so that later executors start without a download.
 func (t *task) cacheProgram() {
 	if t.cache == nil || t.config.ProgramDigest == "" {
 		return
 	}
+	t.programCheck.Do(func() { removeDamagedProgram(t.cache, t.config.ProgramDigest) })
 	path, err := ensureCachedProgram(t.cache, t.config.ProgramDigest)
 	if err != nil {
 		log.Printf("cannot cache this executor on the agent: %v", err)
@@ -37,11 +41,45 @@ func (t *task) cacheProgram() {
 	t.program = t.hostPath(path)
 }
 
+func cachedProgramPath(cache *artifact.Cache, digest string) string {
+	return filepath.Join(cache.Dir(), programsDir, digest, ProgramName)
+}
+
+// removeDamagedProgram removes the agent's copy of this program if that is unreadable or modified. Such a copy may be
+// why this executor was downloaded, and the next one would again fail to start from it.
+func removeDamagedProgram(cache *artifact.Cache, digest string) {
+	path := cachedProgramPath(cache, digest)
+	copied, copyErr := os.Stat(path)
+	self, selfErr := os.Stat(selfProgram)
+	if copyErr != nil || selfErr != nil || os.SameFile(copied, self) {
+		return
+	}
+	if got, _ := fileDigest(path); got != digest {
+		log.Printf("replacing the damaged copy of this executor at %s", path)
+		if err := os.Remove(path); err != nil {
+			log.Print(err)
+		}
+	}
+}
+
+// fileDigest returns a file's SHA-256 in hexadecimal.
+func fileDigest(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	hash := sha256.New()
+	if _, err := io.Copy(hash, file); err != nil {
+		return "", err
+	}
+	return hex.EncodeToString(hash.Sum(nil)), nil
+}
+
 // ensureCachedProgram returns the path of the verified copy of this program in the agent's cache, and creates it
 // if necessary.
 func ensureCachedProgram(cache *artifact.Cache, digest string) (string, error) {
-	dir := filepath.Join(cache.Dir(), "program")
-	path := filepath.Join(dir, digest, ProgramName)
+	path := cachedProgramPath(cache, digest)
 	if err := checkExecutable(path); !errors.Is(err, fs.ErrNotExist) {
 		return path, err
 	}
@@ -62,7 +100,7 @@ func ensureCachedProgram(cache *artifact.Cache, digest string) (string, error) {
 	if err := copyProgram(path, digest); err != nil {
 		return "", err
 	}
-	return path, errors.Join(checkExecutable(path), evictPrograms(dir))
+	return path, errors.Join(checkExecutable(path), evictPrograms(filepath.Join(cache.Dir(), programsDir)))
 }
 
 // checkExecutable returns an error if a file cannot be executed, for example on a file system mounted with

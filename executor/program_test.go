@@ -61,3 +61,18 @@ func TestProgram_EvictsTheOldestOtherVersion(t *testing.T) {
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{dirOf("older"), dirOf("old"), dirOf(digest(program))}, left)
 }
+
+// After a copy has failed to start, the scheduler has the executor downloaded again.
+func TestProgram_DamagedCopyIsReplaced(t *testing.T) {
+	t.Parallel()
+	program, err := os.ReadFile(binary)
+	require.NoError(t, err)
+	same := option{env: []string{"PERIGEE_CACHE=" + publicTempDir(t), "PERIGEE_PROGRAM=" + digest(program)}}
+	kept := start(t, definition("true"), same).await("FINISHED").report.Program
+	require.NoError(t, os.Truncate(kept, 4096))
+
+	require.Equal(t, kept, start(t, definition("true"), same).await("FINISHED").report.Program)
+	copied, err := os.ReadFile(kept)
+	require.NoError(t, err)
+	require.Equal(t, digest(program), digest(copied))
+}
