@@ -39,3 +39,16 @@ func TestGroup_KeepsTheSecretsThatItsRollbackNeeds(t *testing.T) {
 		})
 	}
 }
+
+func TestGroup_KeepsTheVolumesThatItsRollbackNeeds(t *testing.T) {
+	c := withDatabase(t, 2)
+	remove := RemoveVolume{ID: c.volumes()[1].Id}
+	scaledDown := c.database(1, 1, dataVolume)
+	c.must(groupOf(scaledDown, c.service(lastMember, 1, fitsNoAgent)))
+	require.Contains(t, c.try(remove), "is rolled back")
+	c.run(12 * 60)
+	c.requireVolumes(firstInUse, secondInUse)
+
+	c.must(groupOf(scaledDown, c.service(lastMember, 1)))
+	c.must(remove)
+}

@@ -205,6 +205,9 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 	case j.rollbackNeeds(v):
 		return Result{}, conflict("%s needs volume %s again if its deploy is rolled back: wait until the deploy has "+
 			"ended, or run `perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
+	case vs.groupRollbackNeeds(v, j):
+		return Result{}, conflict("%s needs volume %s again if its deploy group is rolled back: wait until the group "+
+			"has ended, or run `perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
 	case t != nil && t.rec.State == taskUnreachable:
 		return Result{}, conflict("task %s may still use volume %s, and is unreachable: run "+
 			"`perigee volume abandon %s` first", t.rec.Id, rec.Id, rec.Id)
@@ -256,6 +259,18 @@ func (j *job) rollbackNeeds(v *volume) bool {
 	}
 	restoresInstance := r.rec.InstancesChanged && v.rec.Instance < r.rec.InstancesBefore
 	return restoresInstance && r.fallback().class.hasVolume(v.rec.Name)
+}
+
+// groupRollbackNeeds is like rollbackNeeds, for an unfinished deploy group that has already changed the job.
+func (vs *volumes) groupRollbackNeeds(v *volume, j *job) bool {
+	if j == nil || j.rec.Paused || !v.rec.IsAttached() {
+		return false
+	}
+	back := vs.groupFallback(j)
+	if back == nil || !back.class.hasVolume(v.rec.Name) {
+		return false
+	}
+	return v.rec.Instance < vs.undoableMember(j.rec.Key).InstancesBefore
 }
 
 // removalWarnings says what remains of a job that is removed.
