@@ -135,21 +135,28 @@ func (x *execution) runInTask(ctx context.Context, allowed *permit) (int, error)
 }
 
 // cancelOn returns an error of the client's connection. If there is one, it first cancels a command on a volume, whose
-// job is paused after any other interruption. A job that was resumed during the command counts on its success, and a
-// proxy may have dropped the connection, so that is no cancellation.
+// job is paused after any other interruption. A proxy may have dropped the connection, so that is no cancellation if
+// the job counts on the command's success.
 func (x *execution) cancelOn(clientErr error, p *taskexec.Process) error {
 	if clientErr == nil || x.volume == "" {
 		return clientErr
 	}
-	if wasResumed := x.wasPaused && !x.isJobPaused(); !wasResumed {
+	if !x.isCountedOnBy(x.volumeJob()) {
 		p.Cancel()
 	}
 	return clientErr
 }
 
-func (x *execution) isJobPaused() bool {
+// isCountedOnBy reports whether a job, which may be nil, was resumed during the command, or will resume by itself.
+func (x *execution) isCountedOnBy(j *record.Job) bool {
+	wasResumed := x.wasPaused && !j.GetPaused()
+	return wasResumed || j.HasTimedPause()
+}
+
+// volumeJob returns the job of the command's volume, or nil.
+func (x *execution) volumeJob() *record.Job {
 	v := x.Scheduler.View()
-	return v.Job(v.Volume(x.volume).GetJob()).GetPaused()
+	return v.Job(v.Volume(x.volume).GetJob())
 }
 
 // start starts a command through the task's executor. The agent starts it if that executor is too old, or cannot reach

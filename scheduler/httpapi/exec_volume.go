@@ -159,7 +159,7 @@ func (s execHandlers) attachVolumeExec(ctx context.Context, in *VolumePath) (*hu
 
 // runOnVolume runs a command in a one-off task. It returns when the volume is free for the client's next command.
 func (x *execution) runOnVolume(ctx context.Context, allowed *permit) (status int, err error) {
-	x.wasPaused = x.isJobPaused()
+	x.wasPaused = x.volumeJob().GetPaused()
 	err = x.awaitOneOff(ctx, allowed)
 	if err == nil {
 		status, err = x.runInTask(ctx, allowed)

@@ -5,6 +5,9 @@ import "github.com/perigee-sched/perigee/api"
 // TimedScale returns the temporary scale that is in effect, or nil. It overrides autoscaling.
 func (j *Job) TimedScale() *Timed { return j.timed(TimedAction_TIMED_ACTION_SCALE) }
 
+// HasTimedPause reports whether the job is paused, and will resume by itself.
+func (j *Job) HasTimedPause() bool { return j.timed(TimedAction_TIMED_ACTION_PAUSE) != nil }
+
 // SkipHealthUntil returns when the job's checks apply again, in Unix ms, or 0 if they do now.
 func (j *Job) SkipHealthUntil() int64 {
 	return j.timed(TimedAction_TIMED_ACTION_SKIP_HEALTH).GetUntil()
