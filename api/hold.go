@@ -63,6 +63,7 @@ type AgentsChanged struct {
 	Hosts   []string           `json:"hosts"`             // host names of the agents
 	Volumes []PersistentVolume `json:"volumes,omitempty"` // the first 100 persistent volumes there, which cannot move
 	Changed bool               `json:"changed"`           // true when the request changed anything
-	// For a drain: jobs that may not start elsewhere, since an image or artifact is gone.
+	// Machines that the request has left out. For a drain, also jobs that may not start elsewhere, since an image or
+	// artifact is gone.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/constraint"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -70,6 +71,9 @@ func (s agentHandlers) holdAgents(
 	if err == nil && state != api.AgentFrozen {
 		out.Body.Warnings = s.sourceWarnings(ctx, sources.JobsOn(before, selected.hosts)...)
 	}
+	if err == nil {
+		out.Body.Warnings = append(out.Body.Warnings, selected.warnings()...)
+	}
 	return out, err
 }
 
@@ -84,7 +88,12 @@ func (s agentHandlers) activateAgents(
 	if err != nil {
 		return nil, err
 	}
-	return s.changeAgents(ctx, core.ReleaseAgents{Hosts: selected.hosts, Areas: selected.areas}, selected.hosts)
+	out, err := s.changeAgents(ctx, core.ReleaseAgents{Hosts: selected.hosts, Areas: selected.areas}, selected.hosts)
+	if err != nil {
+		return nil, err
+	}
+	out.Body.Warnings = selected.warnings()
+	return out, nil
 }
 
 func (s agentHandlers) changeAgents(
@@ -119,7 +128,7 @@ func (s agentHandlers) checkSources(
 
 func anyAgent(*engine.View, *placement.Status, string) bool { return true }
 
-// hasAgent excludes held machines that are gone. They have no attributes, so they meet any negative condition.
+// hasAgent excludes held machines that are gone.
 func hasAgent(_ *engine.View, a *placement.Status, _ string) bool { return a.ID != "" }
 
 // expiryAfter validates d and returns the time d from now in Unix ms, or 0 if d is 0.
@@ -138,6 +147,20 @@ type agentSelection struct {
 	hosts  []string // of all selected agents, sorted
 	areas  []string // attribute=value
 	inArea map[string]bool
+	// Hosts that are left out because a condition tests their attributes, which are unknown.
+	skipped []string
+}
+
+// maxSkippedNamed is how many skipped machines a warning names.
+const maxSkippedNamed = 10
+
+// warnings names the machines that were skipped, if there are any.
+func (a *agentSelection) warnings() []string {
+	if len(a.skipped) == 0 {
+		return nil
+	}
+	return []string{"skipped machines whose attributes are unknown while their agents are away: " +
+		english.List(a.skipped, maxSkippedNamed) + ". To include them, name them instead of using a condition"}
 }
 
 // hostsOutsideAreas returns the hosts that are in none of the areas.
@@ -182,6 +205,7 @@ func (s agentHandlers) selectAgents(
 	if err := constraint.CheckAttributes(where, names); err != nil {
 		return selected, newProblem(http.StatusNotFound, "%v", err).withKind("not-found")
 	}
+	testsAttributes := slices.ContainsFunc(where, func(c constraint.Constraint) bool { return c.Name() != "host" })
 	named := map[string]bool{}
 	selected.inArea = map[string]bool{}
 	for i := range agents {
@@ -195,10 +219,16 @@ func (s agentHandlers) selectAgents(
 		}
 		matches := len(where) > 0 &&
 			!slices.ContainsFunc(where, func(c constraint.Constraint) bool { return !c.Match(attributesWithHost{a}) })
-		if found || matches && applies(v, a, "") {
-			selected.hosts = append(selected.hosts, a.Host)
-			named[a.Host], named[a.ID] = true, true
+		if !found && !(matches && applies(v, a, "")) {
+			continue
 		}
+		lacksAttributes := !a.Active && len(a.Attributes) == 0
+		if testsAttributes && lacksAttributes { // it would meet any negative condition
+			selected.skipped = append(selected.skipped, a.Host)
+			continue
+		}
+		selected.hosts = append(selected.hosts, a.Host)
+		named[a.Host], named[a.ID] = true, true
 	}
 	for _, name := range in.Agents {
 		if strings.Contains(name, "=") && (named[name] || v.AreaHold(name) != nil) {
@@ -214,7 +244,8 @@ func (s agentHandlers) selectAgents(
 		return selected, newProblem(http.StatusNotFound, "no agent is called %s, by id or host",
 			strings.Join(unknown, ", ")).withKind("not-found")
 	case len(selected.hosts)+len(selected.areas) == 0:
-		return selected, newProblem(http.StatusNotFound, "no agent meets %s", strings.Join(in.Where, " and ")).
+		details := append([]string{strings.Join(in.Where, " and ")}, selected.warnings()...)
+		return selected, newProblem(http.StatusNotFound, "no agent meets %s", strings.Join(details, "; ")).
 			withKind("not-found")
 	}
 	return selected, nil

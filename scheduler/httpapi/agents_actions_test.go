@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
@@ -48,6 +49,32 @@ func testDrain_AConditionSkipsGoneMachines(t *testing.T) {
 
 	require.JSONEq(t, `{"hosts":["host-3","host-4"],"changed":true}`,
 		w.do("POST", "/v1/agents/drain", `{"where":["rack != r1"]}`).body)
+}
+
+func TestActivate_AConditionSkipsGoneMachines(t *testing.T) {
+	bubble.Run(t, testActivate_AConditionSkipsGoneMachines)
+}
+func testActivate_AConditionSkipsGoneMachines(t *testing.T) {
+	w := begin(t)
+	w.racks()
+	w.eventually("the agents are known", func() bool {
+		return w.do("POST", "/v1/agents/drain", `{"agents":["host-1","host-2"]}`).status == http.StatusOK
+	})
+	w.deliver(core.AgentRemoved{Agent: "agent-2"})
+	w.eventually("the agent is gone", func() bool {
+		return strings.Contains(w.do("GET", "/v1/agents/host-2", "").body, `"gone":true`)
+	})
+
+	changed, err := w.ActivateAgents(ctx, api.AgentsRequest{Where: []string{"rack != r2"}}, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Equal(t, []string{"host-1"}, changed.Hosts)
+	require.Len(t, changed.Warnings, 1)
+	require.Contains(t, changed.Warnings[0], "host-2")
+	p := w.do("POST", "/v1/agents/activate", `{"where":["rack != r2"]}`).problem(http.StatusNotFound)
+	require.Contains(t, p.Detail, "host-2")
+
+	require.JSONEq(t, `{"hosts":["host-2"],"changed":true}`,
+		w.do("POST", "/v1/agents/activate", `{"where":["host != host-1"]}`).body, "its name is known")
 }
 
 // Draining a rack drains its machines, and shows what each task there waits for.
