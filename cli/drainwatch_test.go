@@ -72,18 +72,22 @@ func TestHolds_Lists(t *testing.T) {
 
 func TestDrainRack_NamesMachinesThatWereAlreadyOutOfService(t *testing.T) {
 	t.Parallel()
-	agents := drainingAgents(0, 0, 0, 0)
+	agents := drainingAgents(0, 0, 0, 0, 0)
 	agents[0].Hold = &api.AgentHold{State: api.AgentFrozen, By: "bob", Reason: "bad disk"}
 	agents[1].Hold.Area = "rack=r1"
 	agents[2].Attributes["rack"] = "r2"
 	agents[3].Hold = nil
 	r := newFakeAPI(t, map[string]any{
 		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "POST /v1/agents/drain": api.AgentsChanged{Changed: true},
+		"POST /v1/agents/freeze": api.AgentsChanged{Changed: true},
 	})
+	const warning = "activating rack=r1 will also activate machines that were already out of service: "
 	code, _, errs := r.run("agent", "drain", "rack=r1", "--detach")
 	require.Zero(t, code, errs)
-	require.Contains(t, errs, "activating rack=r1 will also activate machines that were already out of service: "+
-		"10.0.0.0 (frozen by bob: bad disk). ")
+	require.Contains(t, errs, warning+"10.0.0.4 (draining by ann: new switch). ")
+	code, _, errs = r.run("agent", "freeze", "rack=r1")
+	require.Zero(t, code, errs)
+	require.Contains(t, errs, warning+"10.0.0.0 (frozen by bob: bad disk), 10.0.0.4 ")
 }
 
 func TestAgents_Choose(t *testing.T) {
@@ -274,22 +278,4 @@ func TestDrainWatch_EndsIfAFreezeReplacesTheDrain(t *testing.T) {
 	require.Equal(t, codeFailed, code, errs)
 	require.Contains(t, errs, "10.0.0.0 was frozen before its tasks had left")
 	require.Contains(t, r.requests[0], "agent.frozen")
-}
-
-func TestDrainWhere_NamesMachinesThatWereFrozenOrDecommissioned(t *testing.T) {
-	t.Parallel()
-	agents := drainingAgents(0, 0, 0, 0, 0)
-	agents[0].Hold = &api.AgentHold{State: api.AgentFrozen, By: "bob", Reason: "bad disk"}
-	for i := 2; i < len(agents); i++ {
-		agents[i].Hold = &api.AgentHold{State: api.AgentDecommissioned, By: "bob"}
-	}
-	agents[3].Attributes["rack"] = "r2"
-	agents[4].Gone = true
-	r := newFakeAPI(t, map[string]any{
-		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "POST /v1/agents/drain": api.AgentsChanged{Changed: true},
-	})
-	code, _, errs := r.run("agent", "drain", "--where", "rack != r2", "--batch", "1", "--detach")
-	require.Zero(t, code, errs)
-	require.Contains(t, errs, "will also activate machines that were already out of service: "+
-		"10.0.0.0 (frozen by bob: bad disk), 10.0.0.2 (decommissioning by bob). ")
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -232,10 +231,7 @@ func holdAgents(
 		if err := confirmMajority(a, cmd, c, f, r); err != nil {
 			return nil, err
 		}
-		warnings = takeoverWarnings(cmd.Context(), c, agentFilter{names: areas})
-	}
-	if cmd.Name() == "drain" && len(r.Where) > 0 {
-		warnings = takeoverWarnings(cmd.Context(), c, agentFilter{where: r.Where})
+		warnings = takeoverWarnings(cmd.Context(), c, areas, cmd.Name() == "drain")
 	}
 	changed, err := hold(c, cmd.Context(), r, client.WriteOptions{})
 	if err != nil {
@@ -269,14 +265,13 @@ func holdAgents(
 	})
 }
 
-// takeoverWarnings names the machines that are out of service for another reason, in areas or among those that a drain
-// selects by conditions. The request overwrites that reason, so it must be read first.
-func takeoverWarnings(ctx context.Context, c *client.Client, filter agentFilter) []string {
-	areas, byCondition := filter.names, len(filter.where) > 0
-	if len(areas) == 0 && !byCondition || filter.parse() != nil {
+// takeoverWarnings names the machines in areas that are out of service for another reason, which a request overwrites.
+// So it must be read first. A drain keeps freezes and decommissions.
+func takeoverWarnings(ctx context.Context, c *client.Client, areas []string, isDrain bool) []string {
+	if len(areas) == 0 {
 		return nil
 	}
-	filter.held = true
+	filter := agentFilter{names: areas, held: true}
 	agents, err := c.Agents(ctx)
 	if err == nil {
 		agents, err = filter.apply(agents)
@@ -287,8 +282,8 @@ func takeoverWarnings(ctx context.Context, c *client.Client, filter agentFilter)
 	var machines []string
 	for _, g := range agents {
 		h := g.Hold
-		isRepeated := slices.Contains(areas, h.Area) || byCondition && h.State == api.AgentDraining
-		if !isRepeated && !g.Gone {
+		isKept := isDrain && h.State != api.AgentDraining
+		if !isKept && !slices.Contains(areas, h.Area) && !g.Gone {
 			machines = append(machines, fmt.Sprintf("%s (%s by %s%s)", g.Host, h.State, h.By, prefixed(": ", h.Reason)))
 		}
 	}
@@ -297,5 +292,5 @@ func takeoverWarnings(ctx context.Context, c *client.Client, filter agentFilter)
 	}
 	return []string{fmt.Sprintf("activating %s will also activate machines that were already out of service: %s. "+
 		"Take them out of service again after that",
-		cmp.Or(strings.Join(areas, " or "), "these agents"), strings.Join(slices.Compact(machines), ", "))}
+		strings.Join(areas, " or "), strings.Join(slices.Compact(machines), ", "))}
 }

@@ -186,10 +186,14 @@ func (h *holdOp) action(agents func(*visit, url.Values) []string) *action {
 			if err != nil {
 				return "", "", err
 			}
+			result := fmt.Sprintf("%d agents are %s.", len(changed.Hosts), h.done)
 			if len(changed.Hosts) == 1 {
-				return changed.Hosts[0] + " is " + h.done + ".", "", nil
+				result = changed.Hosts[0] + " is " + h.done + "."
 			}
-			return fmt.Sprintf("%d agents are %s.", len(changed.Hosts), h.done), "", nil
+			if !h.drains && len(changed.Warnings) > 0 { // the form of a drain has shown its warnings
+				result += " " + strings.Join(changed.Warnings, ". ") + "."
+			}
+			return result, "", nil
 		}}
 }
 

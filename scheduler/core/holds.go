@@ -15,7 +15,7 @@ import (
 // featureHolds means that a scheduler respects holds.
 const featureHolds = "holds"
 
-// featureSuspendedHolds means that a scheduler restores Hold.suspended after a maintenance.
+// featureSuspendedHolds means that a scheduler restores Hold.suspended when a drain ends.
 const featureSuspendedHolds = "suspended-holds"
 
 // decommissionedTTL is how long the hold of a decommissioned machine outlasts the machine, in ms. Until then its agent
@@ -48,56 +48,28 @@ func (h *holds) hold(op HoldAgents, actor string) (Result, *Error) {
 		}
 		areas = nil
 	}
-	n := len(hosts)
-	h.holdHosts(template, hosts)
+	n, keepHolds := len(hosts), h.keepsHolds(op)
+	h.holdHosts(template, hosts, keepHolds)
 	for _, area := range areas {
-		n += h.holdArea(area, template)
+		n += h.holdArea(area, template, keepHolds)
 	}
 	return Result{Changed: true, Count: n}, nil
 }
 
-// holdHosts applies a copy of template to each host, which must have an agent. Machines that are already being drained
-// do not wait for their batch again.
-func (h *holds) holdHosts(template *record.Hold, hosts []string) {
+// holdHosts applies a copy of template to each host, which must have an agent. See keepsHolds for keepHolds.
+func (h *holds) holdHosts(template *record.Hold, hosts []string, keepHolds bool) {
 	if len(hosts) == 0 {
 		return
 	}
+	isUsersDrain := template.Drain && !template.Decommission && !template.Planned
 	var fresh []string // machines that were not in this state yet
 	for _, host := range hosts {
-		m := h.byHost[host]
-		if m == nil {
-			m = &hostHold{entry: entryOf(&record.Hold{Host: host})}
-			h.byHost[host] = m
+		own := template
+		if isUsersDrain {
+			own = drainOver(template, h.userHoldOf(host), keepHolds)
 		}
-		before := h.edit(m)
-		requested := proto.CloneOf(template)
-		requested.Host, requested.Agent = host, h.placer.AgentOn(host)
-		if requested.List == "" && occupiesBatch(before) { // the next machine must not take its place yet
-			requested.List, requested.Batch = before.List, before.Batch
-			h.exemptHost(before.Area, host) // it has had its turn
-		}
-		if before.Planned && !requested.Drain && h.hasFeature(featureSuspendedHolds) {
-			suspendFreeze(before, requested)
-			continue
-		}
-		m.rec = requested
-		if template.Waits && before.Drain && !before.Waits {
-			m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
-			h.setDeadlines(m, template)
-		}
-		repeated := isRepeatedHold(template, before)
-		if repeated {
-			inheritHold(m.rec, before)
-		}
-		if repeated && !before.Waits {
-			m.rec.DrainedAt = before.DrainedAt
-			h.setDeadlines(m, template)
-		} else {
+		if isFresh := h.holdHost(own, host); isFresh {
 			fresh = append(fresh, host)
-		}
-		h.apply(m)
-		if before.Drain && !requested.Drain {
-			h.abandonDrain(m)
 		}
 	}
 	switch {
@@ -106,6 +78,46 @@ func (h *holds) holdHosts(template *record.Hold, hosts []string) {
 	case len(fresh) > 0:
 		h.start(fresh)
 	}
+}
+
+// holdHost applies a copy of template to a host, and reports whether the hold has yet to start. A machine that is
+// already being drained does not wait for its batch again.
+func (h *holds) holdHost(template *record.Hold, host string) (isFresh bool) {
+	m := h.byHost[host]
+	if m == nil {
+		m = &hostHold{entry: entryOf(&record.Hold{Host: host})}
+		h.byHost[host] = m
+	}
+	before := h.edit(m)
+	requested := proto.CloneOf(template)
+	requested.Host, requested.Agent = host, h.placer.AgentOn(host)
+	if requested.List == "" && occupiesBatch(before) { // the next machine must not take its place yet
+		requested.List, requested.Batch = before.List, before.Batch
+		h.exemptHost(before.Area, host) // it has had its turn
+	}
+	if before.Planned && !requested.Drain && h.hasFeature(featureSuspendedHolds) {
+		suspendFreeze(before, requested)
+		return false
+	}
+	m.rec = requested
+	if template.Waits && before.Drain && !before.Waits {
+		m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
+		h.setDeadlines(m, template)
+	}
+	repeated := isRepeatedHold(template, before)
+	if repeated {
+		inheritHold(m.rec, before)
+	}
+	isFresh = !repeated || before.Waits
+	if !isFresh {
+		m.rec.DrainedAt = before.DrainedAt
+		h.setDeadlines(m, template)
+	}
+	h.apply(m)
+	if before.Drain && !requested.Drain {
+		h.abandonDrain(m)
+	}
+	return isFresh
 }
 
 // isRepeatedHold reports whether a request is for the state that a user has already put the machine in.
@@ -161,11 +173,8 @@ func (h *holds) edit(m *hostHold) *record.Hold {
 
 // apply applies a hold to placement, and sets its timers.
 func (h *holds) apply(m *hostHold) {
-	rec, reason := m.rec, ""
-	if !rec.Waits {
-		reason = HoldReason(rec)
-	}
-	h.placer.Hold(rec.Host, reason)
+	rec := m.rec
+	h.placer.Hold(rec.Host, BarReason(rec))
 	h.placer.SetLastResort(rec.Host, rec.Waits)
 	h.placer.SetRetired(rec.Host, rec.Decommission)
 	if !rec.Drain || rec.Waits {
@@ -175,7 +184,7 @@ func (h *holds) apply(m *hostHold) {
 	} else if !h.placer.IsDraining(rec.Host) {
 		h.placer.SetDrainStage(rec.Host, placement.Draining)
 	}
-	for _, at := range []int64{h.expiryOf(rec), rec.Deadline} {
+	for _, at := range []int64{h.expiryOf(rec), rec.Deadline, rec.Suspended.GetUntil()} {
 		if at > h.now {
 			h.armHoldTimer(at)
 		}
@@ -209,30 +218,33 @@ func HoldReason(rec *record.Hold) string {
 	return reason
 }
 
-// release ends the holds that users have requested. A drain for a maintenance continues.
+// release ends the holds that users have requested. A drain for a maintenance continues, and a freeze that a user's
+// drain has suspended applies again.
 func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
 	for _, host := range op.Hosts {
 		if m := h.byHost[host]; m != nil && m.rec.Planned && m.rec.Suspended == nil {
 			return Result{}, conflict("%s is %s: take it out of Mesos's maintenance schedule", host, HoldReason(m.rec))
 		}
 	}
-	hosts, n := slices.Clone(op.Hosts), 0
+	hosts, released := slices.Clone(op.Hosts), map[string]bool{}
 	for _, area := range op.Areas {
 		hosts = append(hosts, h.releaseArea(area)...)
 	}
 	for _, host := range hosts {
 		m := h.byHost[host]
-		if m == nil || UserHold(m.rec) == nil {
+		if m == nil || UserHold(m.rec) == nil || released[host] {
 			continue
 		}
-		n++
+		released[host] = true
 		h.exemptHost(UserHold(m.rec).Area, host)
 		if m.rec.Planned {
-			h.edit(m).Suspended = nil
+			rec := h.edit(m)
+			rec.Suspended = rec.Suspended.Suspended
 		} else {
 			h.end(m, "")
 		}
 	}
+	n := len(released)
 	if n > 0 {
 		h.reopenMachines()
 	}
@@ -283,6 +295,7 @@ func (h *holds) handleTimer() {
 			h.end(m, "the time limit of its freeze or drain has passed")
 			continue
 		}
+		h.dropExpiredFreeze(m)
 		h.apply(m)
 		h.drain(m)
 	}

@@ -31,7 +31,7 @@ func (h *holds) editArea(a *areaHold) *record.AreaHold {
 }
 
 // holdArea holds an area, and returns how many machines it has now.
-func (h *holds) holdArea(area string, template *record.Hold) int {
+func (h *holds) holdArea(area string, template *record.Hold, keepHolds bool) int {
 	a := h.areas[area]
 	if a == nil {
 		a = &areaHold{entryOf(&record.AreaHold{Area: area})}
@@ -47,8 +47,9 @@ func (h *holds) holdArea(area string, template *record.Hold) int {
 	hosts := h.hostsIn(area)
 	isHeld := func(host string) bool { return h.byHost[host] != nil }
 	others := slices.DeleteFunc(slices.Clone(hosts), isHeld)
-	h.holdHosts(requested, slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return !isHeld(host) }))
-	h.holdHosts(rec.Hold, others)
+	held := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return !isHeld(host) })
+	h.holdHosts(requested, held, keepHolds)
+	h.holdHosts(rec.Hold, others, false)
 	return len(hosts)
 }
 
@@ -69,6 +70,7 @@ func (h *holds) releaseArea(area string) (hosts []string) {
 		return nil
 	}
 	h.endArea(a)
+	h.dropAreaFreeze(area)
 	for host, m := range h.byHost {
 		if UserHold(m.rec).GetArea() == area {
 			hosts = append(hosts, host)
@@ -107,6 +109,6 @@ func (h *holds) holdNewcomers(agents []placement.Status) {
 				joined = append(joined, a.Host)
 			}
 		}
-		h.holdHosts(rec.Hold, joined)
+		h.holdHosts(rec.Hold, joined, false)
 	}
 }

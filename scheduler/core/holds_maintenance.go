@@ -53,7 +53,7 @@ func (h *holds) applyMaintenance(host string, w placement.Window) {
 		if suspends {
 			planned.Suspended = m.rec
 		}
-		h.holdHosts(planned, []string{host})
+		h.holdHosts(planned, []string{host}, false)
 	case m != nil && m.rec.Planned && (m.rec.Reason != maintenanceReason(w) || m.rec.Until != w.Until):
 		h.followMaintenance(m, w)
 	}
@@ -86,7 +86,7 @@ func suspendFreeze(planned, freeze *record.Hold) {
 	planned.Suspended = freeze
 }
 
-// restoreSuspended replaces the drain for a maintenance with the hold that it has suspended.
+// restoreSuspended replaces a drain with the hold that it has suspended.
 func (h *holds) restoreSuspended(m *hostHold) {
 	m.rec = proto.CloneOf(h.edit(m).Suspended)
 	h.apply(m)

@@ -92,8 +92,21 @@ func (s agentHandlers) activateAgents(
 	if err != nil {
 		return nil, err
 	}
-	out.Body.Warnings = selected.warnings()
+	active, warnings := withoutHeld(s.Scheduler.View(), selected.hosts)
+	out.Body.Hosts, out.Body.Warnings = active, core.JoinWarnings(selected.warnings(), warnings)
 	return out, nil
+}
+
+// withoutHeld returns the hosts that no user holds after their activation, and a warning for each of the others.
+func withoutHeld(v *engine.View, hosts []string) (active, warnings []string) {
+	active = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
+		hold := core.UserHold(v.Hold(host))
+		if hold != nil {
+			warnings = append(warnings, host+" is still "+core.HoldReason(hold)+"; to end that too, activate it again")
+		}
+		return hold != nil
+	})
+	return active, warnings
 }
 
 func (s agentHandlers) changeAgents(

@@ -126,3 +126,25 @@ func testHoldAgents_BadInput(t *testing.T) {
 	}
 	require.Nil(t, read[api.Agent](w, "/v1/agents/host-1").Hold)
 }
+
+func TestActivate_NamesMachinesThatAreFrozenAgain(t *testing.T) {
+	bubble.Run(t, testActivate_NamesMachinesThatAreFrozenAgain)
+}
+func testActivate_NamesMachinesThatAreFrozenAgain(t *testing.T) {
+	w := begin(t)
+	w.racks()
+	w.eventually("the agents are known", func() bool {
+		return w.do("POST", "/v1/agents/freeze", `{"agents":["host-3"],"reason":"bad disk"}`).status == http.StatusOK
+	})
+	both := api.AgentsRequest{Agents: []string{"host-2", "host-3"}, Batch: 1}
+	_, err := w.DrainAgents(ctx, both, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, read[api.Agent](w, "/v1/agents/host-3").Barred, "bad disk", "while it waits for its turn")
+
+	changed, err := w.ActivateAgents(ctx, api.AgentsRequest{Agents: both.Agents}, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, changed.Hosts, "host-2")
+	require.NotContains(t, changed.Hosts, "host-3")
+	require.Len(t, changed.Warnings, 1)
+	require.Regexp(t, "^host-3 is still frozen by .*: bad disk", changed.Warnings[0])
+}

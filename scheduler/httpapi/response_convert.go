@@ -240,7 +240,7 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 			out.Barred += "; not active in Mesos"
 		}
 		if rec.Waits {
-			out.Barred = ""
+			out.Barred = core.BarReason(rec)
 		}
 	} else if a.Held != "" {
 		out.Barred = ""
