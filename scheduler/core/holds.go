@@ -244,6 +244,9 @@ func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
 			h.end(m, "")
 		}
 	}
+	if len(op.Areas) == 0 {
+		h.exemptFromFreezes(released)
+	}
 	n := len(released)
 	if n > 0 {
 		h.reopenMachines()

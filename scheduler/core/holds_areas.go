@@ -94,6 +94,21 @@ func (h *holds) exemptHost(area, host string) {
 	}
 }
 
+// exemptFromFreezes keeps machines that a user has activated active, although their areas are frozen.
+func (h *holds) exemptFromFreezes(activated map[string]bool) {
+	for _, area := range sortedKeys(h.areas) {
+		a := h.areas[area]
+		if a.rec.Hold.Drain {
+			continue
+		}
+		for _, host := range h.hostsIn(area) {
+			if activated[host] && h.userHoldOf(host) == nil && !slices.Contains(a.rec.Except, host) {
+				h.exemptHost(area, host)
+			}
+		}
+	}
+}
+
 // holdNewcomers holds the machines that have joined an area since it was held.
 func (h *holds) holdNewcomers(agents []placement.Status) {
 	for _, area := range slices.Sorted(maps.Keys(h.areas)) {

@@ -86,14 +86,21 @@ func TestFreeze_CancelsTheMovesOfADrain(t *testing.T) {
 	require.Equal(t, first.Id, c.ready(frontend)[0].Id)
 }
 
-func TestFreeze_OfARackAppliesAsSoonAsTheDrainOfAMachineEnds(t *testing.T) {
+func TestFreeze_OfARackAppliesAsSoonAsTheDrainOfAMachineExpires(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(HoldAgents{Areas: []string{"rack=r1"}})
 	c.must(c.service(frontend, 1))
-	c.must(HoldAgents{Hosts: []string{"a0"}, Drain: true})
 	c.must(HoldAgents{Hosts: []string{"a1"}, Drain: true, Until: c.now + minute})
-	c.submit(ReleaseAgents{Hosts: []string{"a0"}})
 	c.pass(2 * minute) // without a list of agents
-	require.Empty(t, c.agent("a0").tasks)
 	require.Empty(t, c.agent("a1").tasks)
+}
+
+func TestActivate_ExemptsADrainedMachineFromTheFreezeOfItsRack(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(HoldAgents{Areas: []string{"rack=r1"}})
+	c.must(HoldAgents{Hosts: []string{"a0"}, Drain: true})
+	c.must(ReleaseAgents{Hosts: []string{"a0"}})
+	c.run(1)
+	require.Empty(t, c.core.placer.HoldReason("a0"))
+	require.Equal(t, "frozen by ann", c.core.placer.HoldReason("a1"))
 }
