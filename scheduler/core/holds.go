@@ -100,11 +100,17 @@ func (h *holds) holdHost(template *record.Hold, host string) (isFresh bool) {
 		return false
 	}
 	m.rec = requested
-	if template.Waits && before.Drain && !before.Waits {
-		m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
-		h.setDeadlines(m, template)
+	if requested.Drain && followsWindow(before) {
+		m.rec.Deadline = before.Deadline
 	}
 	repeated := isRepeatedHold(template, before)
+	if template.Waits && before.Drain && !before.Waits {
+		m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
+		if !repeated && template.Patience == 0 && before.Patience != 0 { // the deadline remains a user's
+			m.rec.Patience = max(before.Deadline-h.now, 1)
+		}
+		h.setDeadlines(m, template)
+	}
 	if repeated {
 		inheritHold(m.rec, before)
 	}

@@ -38,6 +38,7 @@ func (h *holds) handleAgentList() {
 }
 
 // applyMaintenance drains a machine before its maintenance. That suspends a user's hold under which tasks would stay.
+// A user's drain continues, and gets the window's deadline unless it has its own.
 func (h *holds) applyMaintenance(host string, w placement.Window) {
 	m := h.byHost[host]
 	tasksStay := m != nil && (!m.rec.Drain || m.rec.Waits)
@@ -48,22 +49,41 @@ func (h *holds) applyMaintenance(host string, w placement.Window) {
 		h.end(m, "its maintenance is over, or was postponed")
 	case soon && mayDrain:
 		planned := &record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
-			Deadline: max(w.From+h.behind, h.now+minDrainTime),
-			Reason:   maintenanceReason(w)}
+			Deadline: h.windowDeadline(w, 0), Reason: maintenanceReason(w)}
 		if suspends {
 			planned.Suspended = m.rec
 		}
 		h.holdHosts(planned, []string{host}, false)
 	case m != nil && m.rec.Planned && (m.rec.Reason != maintenanceReason(w) || m.rec.Until != w.Until):
 		h.followMaintenance(m, w)
+	case m != nil && !m.rec.Planned && followsWindow(m.rec):
+		deadline := int64(0)
+		if soon {
+			deadline = h.windowDeadline(w, m.rec.Deadline)
+		}
+		if deadline != m.rec.Deadline {
+			h.edit(m).Deadline = deadline
+			h.apply(m)
+		}
 	}
+}
+
+// followsWindow reports whether a hold is a drain in progress whose deadline, if any, is that of a maintenance.
+func followsWindow(rec *record.Hold) bool { return rec.Drain && !rec.Waits && rec.Patience == 0 }
+
+// windowDeadline returns the deadline of a drain for a window. current is its deadline so far, or 0.
+func (h *holds) windowDeadline(w placement.Window, current int64) int64 {
+	notBefore := h.now + minDrainTime
+	if current != 0 {
+		notBefore = min(notBefore, current)
+	}
+	return max(w.From+h.behind, notBefore)
 }
 
 // followMaintenance moves the deadline and the end of a drain with its window.
 func (h *holds) followMaintenance(m *hostHold, w placement.Window) {
 	rec := h.edit(m)
-	notBefore := min(rec.Deadline, h.now+minDrainTime)
-	rec.Deadline = max(w.From+h.behind, notBefore)
+	rec.Deadline = h.windowDeadline(w, rec.Deadline)
 	rec.Until = w.Until
 	rec.Reason = maintenanceReason(w)
 	h.apply(m)

@@ -70,3 +70,39 @@ func TestMaintenance_ContinuesWhileTheMasterDoesNotListTheAgent(t *testing.T) {
 	c.run(5)
 	require.True(t, c.core.placer.IsDraining("a0"))
 }
+
+func TestMaintenance_GivesItsDeadlineToAUsersDrain(t *testing.T) {
+	for _, when := range []string{"drained before", "drained after", "cancelled"} {
+		t.Run(when, func(t *testing.T) {
+			c := withDatabase(t, 1)
+			v := c.volumes()[0]
+			drain := HoldAgents{Hosts: []string{v.Host}, Drain: true}
+			if when == "drained before" {
+				c.must(drain)
+			}
+			c.scheduleMaintenance(v.Agent, 6*minute)
+			if when != "drained before" {
+				c.must(drain)
+			}
+			c.failOver()
+			c.run(5 * 60)
+			require.Len(t, c.ready(database), 1)
+			if when == "cancelled" {
+				clear(c.maintenance)
+			}
+			c.run(2 * 60)
+			require.Equal(t, when == "cancelled", len(c.ready(database)) == 1)
+			require.Equal(t, "drained by ann", c.core.placer.HoldReason(v.Host))
+		})
+	}
+}
+
+func TestDrain_KeepsItsDeadlineInABatchedDecommission(t *testing.T) {
+	c := withDatabase(t, 1)
+	hosts := []string{c.volumes()[0].Host}
+	c.must(HoldAgents{Hosts: hosts, Drain: true, DrainTimeout: minute})
+	c.run(30)
+	c.must(HoldAgents{Hosts: hosts, Decommission: true, Batch: 1})
+	c.run(40)
+	require.Empty(t, c.ready(database))
+}
