@@ -106,6 +106,9 @@ type StartRuns struct {
 	Runs []NewRun `json:"runs"` // runs to start, in this order
 	// Only checks whether the runs would be accepted, and starts none.
 	Plan bool `json:"plan,omitempty"`
+	// Leaves out each rerun whose earlier run already has a rerun in the same group, so that concurrent callers repeat
+	// a failure once. It does not apply to workflows, which reject a second rerun.
+	SkipRepeated bool `json:"skip_repeated,omitempty"`
 }
 
 // NewRun is one run to start.

@@ -176,3 +176,24 @@ func testRunGroup_WhileHistoryIsDown(t *testing.T) {
 		require.Equal(t, c.succeeds, code == 0, name)
 	}
 }
+
+func TestRerunGroup_WorksWithAnOlderScheduler(t *testing.T) {
+	t.Parallel()
+	now, writes := time.Now(), 0
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs/ci/prod/test/run-groups/events": []*api.RunGroup{{
+			Runs: api.RunCounts{Total: 1, Failed: 1}, Ended: []api.Run{{ID: "r1", State: "failed"}}, EndedAt: &now,
+		}},
+		"POST /v1/jobs/ci/prod/test/runs": func(*http.Request) any {
+			if writes++; writes > 1 {
+				return api.Written{Runs: []string{"r2"}}
+			}
+			return &api.Problem{Status: http.StatusUnprocessableEntity,
+				Errors: []api.ProblemField{{Location: "body.skip_repeated", Message: "is unknown"}}}
+		},
+	})
+	code, out, errs := r.run("rerun", "ci/prod/test", "--group", "g")
+	require.Zero(t, code, errs)
+	require.Contains(t, out, "Started 1 run")
+	require.NotContains(t, r.lastWrite(), "skip_repeated")
+}

@@ -66,8 +66,8 @@ func (c *Client) RepeatFailures(ctx context.Context, job, group string, o WriteO
 }
 
 // RepeatFailuresOn is like RepeatFailures, but pins the new runs to a deploy. With 0, they use the newest, or the one
-// that the old runs were pinned to. The default idempotency key depends on the failures, so a caller's concurrent calls
-// repeat them once.
+// that the old runs were pinned to. Concurrent calls repeat each failure once. The default idempotency key depends on
+// the failures, so those of one caller return the same runs.
 func (c *Client) RepeatFailuresOn(
 	ctx context.Context, job, group string, deploy uint32, o WriteOptions,
 ) ([]string, error) {
@@ -93,7 +93,7 @@ func (c *Client) RepeatFailuresWith(
 	if o.IdempotencyKey == "" {
 		o.IdempotencyKey = fmt.Sprintf("rerun-%.16x", key.Sum(nil))
 	}
-	return c.StartManyRunsWithWarnings(ctx, job, runs, o)
+	return c.startInBatches(ctx, job, api.StartRuns{Runs: runs, SkipRepeated: true}, o)
 }
 
 // RerunsOf returns a rerun of each earlier run, with the fields that are set in changes.
@@ -140,12 +140,20 @@ func (c *Client) StartManyRuns(
 func (c *Client) StartManyRunsWithWarnings(
 	ctx context.Context, job string, runs []api.NewRun, o WriteOptions,
 ) (started, warnings []string, err error) {
-	key := o.IdempotencyKey
+	return c.startInBatches(ctx, job, api.StartRuns{Runs: runs}, o)
+}
+
+// startInBatches sends a request with any number of runs in as many calls as that takes.
+func (c *Client) startInBatches(
+	ctx context.Context, job string, r api.StartRuns, o WriteOptions,
+) (started, warnings []string, err error) {
+	key, runs, sent := o.IdempotencyKey, r.Runs, 0
 	for batch := range slices.Chunk(runs, api.MaxRunsPerCall) {
-		if key != "" && len(started) > 0 { // a key stands for one request
-			o.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, key, len(started))))
+		if key != "" && sent > 0 { // a key stands for one request
+			o.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, key, sent)))
 		}
-		written, err := c.StartRuns(ctx, job, batch, o)
+		r.Runs, sent = batch, sent+len(batch)
+		written, err := c.startBatch(ctx, job, r, o)
 		nameReruns(err, batch)
 		if err != nil && len(started) > 0 {
 			err = fmt.Errorf("%d of %d runs were started; the others were not: %w", len(started), len(runs), err)
@@ -156,6 +164,17 @@ func (c *Client) StartManyRunsWithWarnings(
 		started, warnings = append(started, written.Runs...), appendNew(warnings, written.Warnings)
 	}
 	return started, warnings, nil
+}
+
+// startBatch sends one request for runs. A scheduler that is too old for its options gets it again without them.
+func (c *Client) startBatch(ctx context.Context, job string, r api.StartRuns, o WriteOptions) (*api.Written, error) {
+	written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs", body: r}, o)
+	isOption := func(f api.ProblemField) bool { return f.Location == "body.skip_repeated" }
+	var p *api.Problem
+	if errors.As(err, &p) && slices.ContainsFunc(p.Errors, isOption) {
+		return c.StartRuns(ctx, job, r.Runs, o)
+	}
+	return written, err
 }
 
 // appendNew appends the texts that all does not have yet.

@@ -18,6 +18,8 @@ type StartRuns struct {
 	// Staged has the results of Stages.
 	Staged []uint64
 	Plan   bool // only check whether the runs would be accepted
+	// SkipRepeated leaves out the reruns of runs that already have a rerun in the same group.
+	SkipRepeated bool
 }
 
 func (op StartRuns) cost() int {
@@ -40,6 +42,11 @@ func (op StartRuns) apply(rq *requests) (Result, *Error) {
 	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) {
 		if err := rq.deploys.admission.checkPinnedDeploys(j, op); err != nil {
 			return Result{}, err
+		}
+		if op.SkipRepeated {
+			if op = rq.runs.withoutRepeated(j, op); len(op.Runs) == 0 {
+				return Result{Job: op.Job, Deploy: j.rec.Deploy, Revision: j.rec.Revision}, nil
+			}
 		}
 		result, err := rq.runs.startRuns(j, op, rq.actor)
 		rq.note("runs", len(op.Runs))

@@ -54,6 +54,28 @@ func (rn *runs) checkReruns(j *job, all []NewRun) (replaced []*run, err *Error) 
 	return replaced, nil
 }
 
+// withoutRepeated returns a request without the reruns of runs that already have a rerun in the same group. Those of a
+// workflow are left to checkReruns.
+func (rn *runs) withoutRepeated(j *job, op StartRuns) StartRuns {
+	if j.kind() == api.KindWorkflow {
+		return op
+	}
+	type runInGroup struct{ group, id string }
+	repeated := map[runInGroup]bool{}
+	rn.charge((j.runs.n + j.finished.n + j.accepted.n) / visitsPerUnit)
+	for rec := range j.allRuns {
+		if rec.RerunOf != "" {
+			repeated[runInGroup{rec.Group, rec.RerunOf}] = true
+		}
+	}
+	isRepeated := func(n NewRun) bool { return repeated[runInGroup{n.Group, n.RerunOf}] }
+	if slices.ContainsFunc(op.Runs, isRepeated) {
+		op.Runs = slices.DeleteFunc(slices.Clone(op.Runs), isRepeated)
+		op.Staged = nil // they no longer line up with the runs
+	}
+	return op
+}
+
 // allRuns yields the records of the job's accepted, unfinished and kept runs.
 func (j *job) allRuns(yield func(*record.Run) bool) {
 	for _, accepted := range j.accepted.records {

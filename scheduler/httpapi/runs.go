@@ -27,7 +27,8 @@ func (s runHandlers) startRuns(
 	if err := checkRuns(start.Runs); err != nil {
 		return nil, err
 	}
-	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs)), Plan: start.Plan}
+	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs)), Plan: start.Plan,
+		SkipRepeated: start.SkipRepeated}
 	var budget rerun.Budget
 	var rerunWarnings []string
 	reader := s.newChainReader(s.Scheduler.View(), in.key())

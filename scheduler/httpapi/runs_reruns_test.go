@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,4 +58,53 @@ func testRunGroup_SecondRerunReplacesTheFirst(t *testing.T) {
 	w.finishRun(job, api.NewRun{RerunOf: original, Parameters: map[string]string{"n": "7"}}, 1)
 	w.finishRun(job, api.NewRun{RerunOf: original}, 0)
 	requireCounts("other work", api.RunCounts{Total: 2, Succeeded: 1, Failed: 1})
+}
+
+func TestRunGroup_TwoCallersRepeatAFailureOnce(t *testing.T) {
+	bubble.Run(t, testRunGroup_TwoCallersRepeatAFailureOnce)
+}
+func testRunGroup_TwoCallersRepeatAFailureOnce(t *testing.T) {
+	const job, build = "ci/prod/test", "build-1"
+	w := begin(t)
+	w.put(job, batch)
+	failed := []string{w.cancelledRun(job, build), w.cancelledRun(job, build)}
+
+	// Idempotency keys belong to their callers, so two callers never share one.
+	overtaken := w.overtakenClient(func() {
+		_, err := w.StartRuns(ctx, job, []api.NewRun{{RerunOf: failed[0]}}, client.WriteOptions{})
+		require.NoError(t, err)
+	})
+	started, err := overtaken.RepeatFailures(ctx, job, build, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Len(t, started, 1)
+	require.Equal(t, failed[1], w.engine.View().Run(job, started[0]).RerunOf)
+
+	w.cancelRun(job, started[0])
+	overtaken = w.overtakenClient(func() {
+		_, err := w.RepeatFailures(ctx, job, build, client.WriteOptions{IdempotencyKey: "another caller's"})
+		require.NoError(t, err)
+	})
+	started, err = overtaken.RepeatFailures(ctx, job, build, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Empty(t, started)
+	g, err := w.RunGroup(ctx, job, build)
+	require.NoError(t, err)
+	require.Equal(t, 2, g.Runs.Total)
+}
+
+// cancelledRun adds a cancelled run to a group, and returns its ID.
+func (w *world) cancelledRun(job, group string) string {
+	w.Helper()
+	started, err := w.StartRuns(ctx, job, []api.NewRun{{Group: group}}, client.WriteOptions{})
+	require.NoError(w, err)
+	w.cancelRun(job, started.Runs[0])
+	return started.Runs[0]
+}
+
+// overtakenClient returns a client that calls a function before each write.
+func (w *world) overtakenClient(before beforeWrite) *client.Client {
+	w.Helper()
+	c, err := client.New(w.url, client.WithActor("tester"), client.WithHTTPClient(&http.Client{Transport: before}))
+	require.NoError(w, err)
+	return c
 }
