@@ -109,6 +109,9 @@ type StartRuns struct {
 	// Leaves out each rerun whose earlier run already has a rerun in the same group, so that concurrent callers repeat
 	// a failure once. It does not apply to workflows, which reject a second rerun.
 	SkipRepeated bool `json:"skip_repeated,omitempty"`
+	// ID of a run that an earlier request has started, if the runs need several requests. This request fails with 409
+	// if the group of one of its runs has been cancelled since.
+	Continues string `json:"continues,omitempty"`
 }
 
 // NewRun is one run to start.

@@ -128,7 +128,7 @@ func (c *Client) UnsuccessfulRuns(ctx context.Context, job, group string) ([]api
 }
 
 // StartManyRuns starts any number of runs, in as many calls as that takes. If one of them fails, it returns the runs
-// that were started before.
+// that were started before. That includes a call whose group has been cancelled since the first.
 func (c *Client) StartManyRuns(
 	ctx context.Context, job string, runs []api.NewRun, o WriteOptions,
 ) (started []string, err error) {
@@ -153,6 +153,9 @@ func (c *Client) startInBatches(
 			o.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, key, sent)))
 		}
 		r.Runs, sent = batch, sent+len(batch)
+		if len(started) > 0 {
+			r.Continues = started[0]
+		}
 		written, err := c.startBatch(ctx, job, r, o)
 		nameReruns(err, batch)
 		if err != nil && len(started) > 0 {
@@ -169,7 +172,9 @@ func (c *Client) startInBatches(
 // startBatch sends one request for runs. A scheduler that is too old for its options gets it again without them.
 func (c *Client) startBatch(ctx context.Context, job string, r api.StartRuns, o WriteOptions) (*api.Written, error) {
 	written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs", body: r}, o)
-	isOption := func(f api.ProblemField) bool { return f.Location == "body.skip_repeated" }
+	isOption := func(f api.ProblemField) bool {
+		return f.Location == "body.skip_repeated" || f.Location == "body.continues"
+	}
 	var p *api.Problem
 	if errors.As(err, &p) && slices.ContainsFunc(p.Errors, isOption) {
 		return c.StartRuns(ctx, job, r.Runs, o)

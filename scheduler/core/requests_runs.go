@@ -20,6 +20,8 @@ type StartRuns struct {
 	Plan   bool // only check whether the runs would be accepted
 	// SkipRepeated leaves out the reruns of runs that already have a rerun in the same group.
 	SkipRepeated bool
+	// Continues is the ID of a run that an earlier request of the same submission has started, or "".
+	Continues string
 }
 
 func (op StartRuns) cost() int {
@@ -41,6 +43,9 @@ func (op StartRuns) subject(rq *requests) subject {
 func (op StartRuns) apply(rq *requests) (Result, *Error) {
 	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) {
 		if err := rq.deploys.admission.checkPinnedDeploys(j, op); err != nil {
+			return Result{}, err
+		}
+		if err := j.checkNotCancelled(op); err != nil {
 			return Result{}, err
 		}
 		if op.SkipRepeated {

@@ -46,12 +46,18 @@ func inScope(c *record.Cancellation, r *run) bool {
 
 // predates reports whether a run was created before a cancellation. It compares IDs, since clocks may go back.
 func (r *run) predates(c *record.Cancellation) bool {
-	_, number, _ := strings.Cut(r.rec.Id, "-")
-	seq, err := strconv.ParseUint(number, 36, 64)
-	if err != nil { // the ID of a scheduled run is only its instant
+	seq, ok := sequenceOfRun(r.rec.Id)
+	if !ok {
 		return r.rec.Instant <= c.Instant
 	}
 	return seq <= c.Sequence
+}
+
+// sequenceOfRun returns the sequence number in a run's ID. The ID of a scheduled run is only its instant, and has none.
+func sequenceOfRun(id string) (seq uint64, ok bool) {
+	_, number, _ := strings.Cut(id, "-")
+	seq, err := strconv.ParseUint(number, 36, 64)
+	return seq, err == nil
 }
 
 // cancellation returns the cancellation in progress that applies to a run, nil if there is none.
@@ -118,6 +124,9 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 			maxCancellations, j.rec.Key)
 	default:
 		rn.addCancellation(j, c)
+	}
+	if result.Changed {
+		rn.rememberCancelled(j, op.Group)
 	}
 	if j.rec.IsCancelling(op.Group) {
 		result.Cancelling = op.Group

@@ -28,7 +28,7 @@ func (s runHandlers) startRuns(
 		return nil, err
 	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs)), Plan: start.Plan,
-		SkipRepeated: start.SkipRepeated}
+		SkipRepeated: start.SkipRepeated, Continues: start.Continues}
 	var budget rerun.Budget
 	var rerunWarnings []string
 	reader := s.newChainReader(s.Scheduler.View(), in.key())

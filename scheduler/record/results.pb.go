@@ -30,6 +30,7 @@ type Results struct {
 	Failures        []*FailureSet          `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`                 // unresolved, oldest first; at most one for each group
 	SucceededAt     int64                  `protobuf:"varint,3,opt,name=succeeded_at,proto3" json:"succeeded_at,omitempty"`        // last success of a scheduled job, apart from backfills and reruns of older intervals
 	FailedTeardowns []*FailedTeardown      `protobuf:"bytes,4,rep,name=failed_teardowns,proto3" json:"failed_teardowns,omitempty"` // oldest first
+	CancelledGroups []*CancelledGroup      `protobuf:"bytes,5,rep,name=cancelled_groups,proto3" json:"cancelled_groups,omitempty"` // the last few, oldest first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -92,6 +93,66 @@ func (x *Results) GetFailedTeardowns() []*FailedTeardown {
 	return nil
 }
 
+func (x *Results) GetCancelledGroups() []*CancelledGroup {
+	if x != nil {
+		return x.CancelledGroups
+	}
+	return nil
+}
+
+// CancelledGroup is a run group that a user has cancelled, perhaps while a client was still starting its runs.
+type CancelledGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Sequence      uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"` // runs whose IDs have a sequence number up to this one were started before
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelledGroup) Reset() {
+	*x = CancelledGroup{}
+	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelledGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelledGroup) ProtoMessage() {}
+
+func (x *CancelledGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelledGroup.ProtoReflect.Descriptor instead.
+func (*CancelledGroup) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *CancelledGroup) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *CancelledGroup) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
 // FailedTeardown is a teardown that has failed, and has not succeeded in a rerun or been marked since.
 type FailedTeardown struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -106,7 +167,7 @@ type FailedTeardown struct {
 
 func (x *FailedTeardown) Reset() {
 	*x = FailedTeardown{}
-	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	mi := &file_scheduler_record_results_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -118,7 +179,7 @@ func (x *FailedTeardown) String() string {
 func (*FailedTeardown) ProtoMessage() {}
 
 func (x *FailedTeardown) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[1]
+	mi := &file_scheduler_record_results_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -131,7 +192,7 @@ func (x *FailedTeardown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedTeardown.ProtoReflect.Descriptor instead.
 func (*FailedTeardown) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FailedTeardown) GetFirstRun() string {
@@ -182,7 +243,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_scheduler_record_results_proto_msgTypes[2]
+	mi := &file_scheduler_record_results_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -194,7 +255,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[2]
+	mi := &file_scheduler_record_results_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -207,7 +268,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Result) GetRun() string {
@@ -252,7 +313,7 @@ type FailureSet struct {
 
 func (x *FailureSet) Reset() {
 	*x = FailureSet{}
-	mi := &file_scheduler_record_results_proto_msgTypes[3]
+	mi := &file_scheduler_record_results_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -264,7 +325,7 @@ func (x *FailureSet) String() string {
 func (*FailureSet) ProtoMessage() {}
 
 func (x *FailureSet) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[3]
+	mi := &file_scheduler_record_results_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -277,7 +338,7 @@ func (x *FailureSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailureSet.ProtoReflect.Descriptor instead.
 func (*FailureSet) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FailureSet) GetGroup() string {
@@ -333,7 +394,7 @@ type FailedRun struct {
 
 func (x *FailedRun) Reset() {
 	*x = FailedRun{}
-	mi := &file_scheduler_record_results_proto_msgTypes[4]
+	mi := &file_scheduler_record_results_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -345,7 +406,7 @@ func (x *FailedRun) String() string {
 func (*FailedRun) ProtoMessage() {}
 
 func (x *FailedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_results_proto_msgTypes[4]
+	mi := &file_scheduler_record_results_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -358,7 +419,7 @@ func (x *FailedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedRun.ProtoReflect.Descriptor instead.
 func (*FailedRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_results_proto_rawDescGZIP(), []int{4}
+	return file_scheduler_record_results_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FailedRun) GetId() string {
@@ -428,12 +489,16 @@ var File_scheduler_record_results_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_results_proto_rawDesc = "" +
 	"\n" +
-	"\x1escheduler/record/results.proto\x12\x11perigee.record.v1\"\xe6\x01\n" +
+	"\x1escheduler/record/results.proto\x12\x11perigee.record.v1\"\xb5\x02\n" +
 	"\aResults\x12-\n" +
 	"\x04last\x18\x01 \x01(\v2\x19.perigee.record.v1.ResultR\x04last\x129\n" +
 	"\bfailures\x18\x02 \x03(\v2\x1d.perigee.record.v1.FailureSetR\bfailures\x12\"\n" +
 	"\fsucceeded_at\x18\x03 \x01(\x03R\fsucceeded_at\x12M\n" +
-	"\x10failed_teardowns\x18\x04 \x03(\v2!.perigee.record.v1.FailedTeardownR\x10failed_teardowns\"\x8a\x01\n" +
+	"\x10failed_teardowns\x18\x04 \x03(\v2!.perigee.record.v1.FailedTeardownR\x10failed_teardowns\x12M\n" +
+	"\x10cancelled_groups\x18\x05 \x03(\v2!.perigee.record.v1.CancelledGroupR\x10cancelled_groups\"B\n" +
+	"\x0eCancelledGroup\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\x8a\x01\n" +
 	"\x0eFailedTeardown\x12\x1c\n" +
 	"\tfirst_run\x18\x01 \x01(\tR\tfirst_run\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
@@ -479,24 +544,26 @@ func file_scheduler_record_results_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_results_proto_rawDescData
 }
 
-var file_scheduler_record_results_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_scheduler_record_results_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_scheduler_record_results_proto_goTypes = []any{
 	(*Results)(nil),        // 0: perigee.record.v1.Results
-	(*FailedTeardown)(nil), // 1: perigee.record.v1.FailedTeardown
-	(*Result)(nil),         // 2: perigee.record.v1.Result
-	(*FailureSet)(nil),     // 3: perigee.record.v1.FailureSet
-	(*FailedRun)(nil),      // 4: perigee.record.v1.FailedRun
+	(*CancelledGroup)(nil), // 1: perigee.record.v1.CancelledGroup
+	(*FailedTeardown)(nil), // 2: perigee.record.v1.FailedTeardown
+	(*Result)(nil),         // 3: perigee.record.v1.Result
+	(*FailureSet)(nil),     // 4: perigee.record.v1.FailureSet
+	(*FailedRun)(nil),      // 5: perigee.record.v1.FailedRun
 }
 var file_scheduler_record_results_proto_depIdxs = []int32{
-	2, // 0: perigee.record.v1.Results.last:type_name -> perigee.record.v1.Result
-	3, // 1: perigee.record.v1.Results.failures:type_name -> perigee.record.v1.FailureSet
-	1, // 2: perigee.record.v1.Results.failed_teardowns:type_name -> perigee.record.v1.FailedTeardown
-	4, // 3: perigee.record.v1.FailureSet.runs:type_name -> perigee.record.v1.FailedRun
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 0: perigee.record.v1.Results.last:type_name -> perigee.record.v1.Result
+	4, // 1: perigee.record.v1.Results.failures:type_name -> perigee.record.v1.FailureSet
+	2, // 2: perigee.record.v1.Results.failed_teardowns:type_name -> perigee.record.v1.FailedTeardown
+	1, // 3: perigee.record.v1.Results.cancelled_groups:type_name -> perigee.record.v1.CancelledGroup
+	5, // 4: perigee.record.v1.FailureSet.runs:type_name -> perigee.record.v1.FailedRun
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_results_proto_init() }
@@ -510,7 +577,7 @@ func file_scheduler_record_results_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_results_proto_rawDesc), len(file_scheduler_record_results_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
