@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -122,11 +122,7 @@ func endedTask(ctx context.Context, c *client.Client, t target) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		if run.EndedAt != nil || run.Attempts < 2 {
-			return run.Task, nil
-		}
-		ended, err := newestEnded(ctx, c, t.job, func(task *api.Task) bool { return task.Run == run.ID })
-		return cmp.Or(ended, run.Task), err
+		return newAttemptFinder(ctx, c, t.job).lastEnded(ctx, run)
 	case instance:
 		ended, err := newestEnded(ctx, c, t.job, func(task *api.Task) bool {
 			return task.Instance != nil && *task.Instance == n
@@ -139,6 +135,45 @@ func endedTask(ctx context.Context, c *client.Client, t target) (string, error) 
 	return "", wholeJobError(ctx, c, t.job,
 		"name one of its instances, JOB/0, or a task; `perigee task list JOB` lists them",
 		"name one of its runs; `perigee run list JOB` lists them")
+}
+
+// attemptFinder finds the attempts that have the outputs of a job's runs. It lists the job's tasks at most once.
+type attemptFinder struct {
+	client *client.Client
+	live   func() ([]api.Task, error)
+}
+
+func newAttemptFinder(ctx context.Context, c *client.Client, job string) attemptFinder {
+	return attemptFinder{c, sync.OnceValues(func() ([]api.Task, error) { return tasksOfJob(ctx, c, job, true) })}
+}
+
+// lastEnded returns the ID of a run's last attempt that has ended on an agent, or else of its last task. A retry that
+// was cancelled while it waited has no outputs.
+func (f attemptFinder) lastEnded(ctx context.Context, run *api.Run) (string, error) {
+	if run.Attempts < 2 || run.State == "succeeded" {
+		return run.Task, nil
+	}
+	hasEnded := func(t api.Task) bool { return t.Run == run.ID && t.Host != "" && t.EndedAt != nil }
+	if last, err := f.client.Task(ctx, run.Task); err == nil && hasEnded(*last) {
+		return run.Task, nil
+	}
+	live, err := f.live()
+	if err != nil && !isNotFound(err) { // the job may be only in history
+		return "", err
+	}
+	for _, task := range slices.Backward(live) {
+		if hasEnded(task) {
+			return task.ID, nil
+		}
+	}
+	past, err := f.client.PastTasks(ctx, api.HistoryFilter{Job: run.Job, Run: run.ID})
+	if err != nil {
+		return run.Task, nil // history may be disabled
+	}
+	if i := slices.IndexFunc(past.Items, hasEnded); i >= 0 {
+		return past.Items[i].ID, nil
+	}
+	return run.Task, nil
 }
 
 // newestEnded returns the ID of a job's newest finished task that satisfies match, or "".

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -117,4 +118,35 @@ func TestOutputs_AllNamesSkippedFiles(t *testing.T) {
 	require.Zero(t, Run(t.Context(), []string{"outputs", "t-1", "--all", "--to", t.TempDir(), "--api", server.URL},
 		Streams{In: strings.NewReader(""), Out: io.Discard, Err: &stderr}))
 	require.Contains(t, stderr.String(), "not uploaded: latest (it is a link to a directory)")
+}
+
+func TestOutputs_OfARunThatWasCancelledBeforeItsRetry(t *testing.T) {
+	now := time.Now()
+	run := api.Run{Job: "ci/prod/test", ID: "r1", State: "cancelled", Attempts: 2, Task: "t-2", EndedAt: &now}
+	failed := api.Task{ID: "t-1", Run: "r1", Attempt: 1, Host: "a1", EndedAt: &now, Outputs: 1}
+	retry := api.Task{ID: "t-2", Run: "r1", Attempt: 2, EndedAt: &now}
+	for name, kept := range map[string]struct{ live, past []api.Task }{
+		"without history": {live: []api.Task{failed, retry}},
+		"in history":      {past: []api.Task{retry, failed}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			responses := map[string]any{
+				"GET /v1/jobs/ci/prod/test/runs/r1": run,
+				"GET /v1/jobs/ci/prod/test/run-groups/events": []*api.RunGroup{
+					{Runs: api.RunCounts{Total: 1, Cancelled: 1}, Ended: []api.Run{run}, EndedAt: &now},
+				},
+				"GET /v1/jobs/ci/prod/test/tasks": api.Page[api.Task]{Items: kept.live},
+				"GET /v1/tasks/t-1/outputs":       api.Outputs{Task: "t-1", Files: []api.Output{{Path: "junit.xml"}}},
+			}
+			if kept.past != nil {
+				responses["GET /v1/history/tasks"] = map[string]any{"items": kept.past}
+			}
+			r := newFakeAPI(t, responses)
+			for _, command := range []string{"output list ci/prod/test/r1", "output list ci/prod/test --group g"} {
+				code, out, errs := r.run(strings.Fields(command)...)
+				require.Zero(t, code, errs)
+				require.Contains(t, out, "junit.xml", command)
+			}
+		})
+	}
 }

@@ -19,7 +19,7 @@ import (
 // maxOutputRequests is how many lists of outputs are fetched at a time.
 const maxOutputRequests = 8
 
-// runOutputs are the outputs of a run's last attempt.
+// runOutputs are the outputs of a run's last attempt that was launched.
 type runOutputs struct {
 	Run        string            `json:"run"`
 	State      string            `json:"state"`
@@ -59,12 +59,19 @@ func (a *app) groupOutputs(ctx context.Context, c *client.Client, job, group str
 	results := make([]runOutputs, len(runs))
 	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(maxOutputRequests)
+	finder := newAttemptFinder(ctx, c, job)
 	for i, run := range runs {
 		results[i] = runOutputs{Run: run.ID, State: run.State, Parameters: run.Parameters, Task: run.Task,
 			Files: []api.Output{}}
-		if run.Task != "" {
-			requests.Go(func() error { return results[i].fetch(ctx, c) })
+		if run.Task == "" {
+			continue
 		}
+		requests.Go(func() (err error) {
+			if results[i].Task, err = finder.lastEnded(ctx, &run); err != nil {
+				return fmt.Errorf("run %s: %w", run.ID, err)
+			}
+			return results[i].fetch(ctx, c)
+		})
 	}
 	if err := requests.Wait(); err != nil {
 		return nil, err
