@@ -70,6 +70,9 @@ func (b *balancers) handleFailure(j *job, req *record.UpstreamChange) {
 	rec.RetryAt = b.now + min(int64(balancerWaitMin)<<min(rec.Failures, 10), balancerWaitMax)
 	rec.Failures++
 	b.emitChange(j, "job.balancer_failed", req)
+	if len(req.Add) == 0 {
+		b.rollouts.countRejectedSettings(j)
+	}
 	for _, u := range req.Add {
 		if t := b.taskByID[u.Task]; t != nil {
 			b.tasks.markDeregistered(t)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 func TestBalancerSettings_AreSentUntilTheyAreConfirmed(t *testing.T) {
@@ -26,7 +28,7 @@ func TestBalancerSettings_AreSentUntilTheyAreConfirmed(t *testing.T) {
 	require.Equal(t, "/shop", routedPath)
 
 	c.refuses = true
-	c.submit(c.service(frontend, 1, strings.Replace(behindBalancer, "/shop", "/new", 1)))
+	c.submit(c.service(frontend, 1, strings.Replace(behindBalancer, "/shop", "/new", 1), `"update":{"retries":10}`))
 	agents.run(20)
 	problemDuringOutage := problem()
 
@@ -63,4 +65,104 @@ func TestBalancerSettings_FailAStopFirstDeployIfTheyAreRejected(t *testing.T) {
 			require.Equal(t, serving, c.ready(frontend)[0].Id)
 		})
 	}
+}
+
+// routedCluster has a load balancer that rejects every request for the path /taken, and notes what it has applied.
+type routedCluster struct {
+	*storageCluster
+	isSilent  bool
+	path      string
+	upstreams map[string]bool // by group and address
+}
+
+func newRoutedCluster(t *testing.T) *routedCluster {
+	c := &routedCluster{storageCluster: newStorageCluster(t, 1), upstreams: map[string]bool{}}
+	c.seen = func(r Ready) {
+		for _, u := range r.Upstreams {
+			c.respond(u)
+		}
+	}
+	return c
+}
+
+func (c *routedCluster) respond(u ChangeUpstreams) {
+	if c.isSilent {
+		return
+	}
+	if u.Service.Path == "/taken" {
+		c.waiting = append(c.waiting, UpstreamsChanged{Job: u.Job, Request: u.Request, Message: "the path is taken"})
+		return
+	}
+	c.path = u.Service.Path
+	for _, removed := range u.Remove {
+		delete(c.upstreams, removed.Group+removed.Address)
+	}
+	for _, added := range u.Add {
+		c.upstreams[added.Group+added.Address] = true
+	}
+	c.waiting = append(c.waiting, UpstreamsChanged{Job: u.Job, Request: u.Request, Done: true})
+}
+
+func (c *routedCluster) deployFields(fields ...string) {
+	c.submit(c.service(frontend, 1, fields...))
+	c.run(40)
+}
+
+const withoutBalancer = `"ports":["http"]`
+
+func balancedAt(path string) string { return strings.Replace(behindBalancer, "/shop", path, 1) }
+
+func TestBalancerSettings_DecideTheOutcomeOfAChangeInPlace(t *testing.T) {
+	const takenGroup = `"ports":["http"],"balancer":{"groups":["main"],"path":"/taken","upstream_group":"new"}`
+	const tolerant = `,"update":{"failures":"100%"}`
+	for name, tc := range map[string]struct {
+		before, after string
+		state         record.DeployState
+		path          string
+	}{
+		"confirmed":            {behindBalancer, balancedAt("/new"), deploySucceeded, "/new"},
+		"rejected":             {behindBalancer, balancedAt("/taken"), deployRolledBack, "/shop"},
+		"added":                {withoutBalancer, behindBalancer, deploySucceeded, "/shop"},
+		"added and rejected":   {withoutBalancer, balancedAt("/taken"), deployRolledBack, ""},
+		"rejected in a group":  {behindBalancer, takenGroup, deployRolledBack, "/shop"},
+		"rejections tolerated": {behindBalancer, takenGroup + tolerant, deployRolledBack, "/shop"},
+		"without instances":    {behindBalancer, balancedAt("/taken") + `,"instances":0`, deploySucceeded, "/shop"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newRoutedCluster(t)
+			c.deployFields(tc.before)
+			c.deployFields(tc.after)
+			d := c.latestOf(frontend)
+			require.True(t, d.IsInPlace())
+			require.Equal(t, tc.state, d.State, d.Reason)
+			require.Equal(t, tc.path, c.path)
+			if tc.state == deployRolledBack {
+				require.Contains(t, d.Reason, "the path is taken")
+			}
+		})
+	}
+}
+
+func TestBalancerSettings_AreAwaitedUntilTheDeadline(t *testing.T) {
+	c := newRoutedCluster(t)
+	c.deployFields(behindBalancer)
+	c.isSilent = true
+	c.deployFields(behindBalancer, `"owners":["ann"]`)
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State, "the settings are the same")
+
+	const deadline = `"update":{"deadline":"2m"}`
+	c.deployFields(balancedAt("/new"), deadline)
+	c.deployFields(balancedAt("/new"), deadline, `"owners":["bob"]`)
+	c.failOver()
+	c.run(10)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+	require.Contains(t, c.jobRecord(frontend).StopWait, "load balancer has yet to confirm")
+	c.run(150)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+
+	c.isSilent = false
+	c.failOver()
+	c.run(10)
+	require.Equal(t, "/shop", c.path)
+	require.Empty(t, c.jobRecord(frontend).StopWait)
 }

@@ -59,6 +59,8 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.completeStep(r, n, step.Last())
 	case r.lacksProof(step):
 		ro.failDeploy(r, ro.describeLackOfProof(r, step), ro.diagnoseStep(r, step))
+	case r.job.awaitsBalancerSettings(r.rec.Back):
+		ro.checkBalancerSettings(r, step)
 	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
 		(!step.Last() || ro.switchBalancer(r, n) && !ro.awaitTraffic(r)):
 		ro.completeStep(r, n, step.Last())

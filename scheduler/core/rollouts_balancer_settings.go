@@ -1,0 +1,77 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// New tasks become ready only once the load balancer has confirmed them, and with them their settings. A change in
+// place has no such tasks, so it waits for the confirmation itself.
+
+// awaitsBalancerSettings reports whether a job's current deploy is a change in place with other balancer settings than
+// the deploy before it or the stable deploy back, and the load balancer has yet to confirm them.
+//
+// Dropping the load balancer waits for nothing, since that is how a job leaves one that is gone for good.
+func (j *job) awaitsBalancerSettings(back uint32) bool {
+	d := j.target()
+	settings := d.class.spec.Balancer
+	if settings == nil || !d.rec.IsInPlace() || j.rec.Paused {
+		return false
+	}
+	differsFrom := func(number uint32) bool {
+		earlier := j.deploy(number)
+		return earlier != nil && !reflect.DeepEqual(earlier.class.spec.Balancer, settings)
+	}
+	if !differsFrom(d.rec.From) && !differsFrom(back) {
+		return false
+	}
+	hasUpstreams := j.countReady(d.class.version(), int(j.rec.Instances)) > 0 // else no request is sent
+	return hasUpstreams && !j.upstreams.hasConfirmed(*settings)
+}
+
+// hasConfirmed reports whether the last request has succeeded, and had the settings b. u may be nil.
+func (u *upstreams) hasConfirmed(b api.Balancer) bool {
+	return u != nil && u.rec.Change == nil && !u.rec.IsFailing() && u.matches(b)
+}
+
+// countRejectedSettings counts a failed request that has added no instance, if a deploy waits for its settings.
+func (ro *rollouts) countRejectedSettings(j *job) {
+	r := j.inProgress()
+	if r != nil && j.awaitsBalancerSettings(r.rec.Back) && j.upstreams.matches(*j.target().class.spec.Balancer) {
+		ro.editRollout(r).StepFailures++
+	}
+}
+
+// checkBalancerSettings fails a deploy that waits for its balancer settings, once it is out of retries or time.
+func (ro *rollouts) checkBalancerSettings(r *rollout, step steps.Step) {
+	j := r.job
+	var sent *record.Upstreams // nil before the first request
+	if j.upstreams != nil {
+		sent = j.upstreams.rec
+	}
+	// StepFailures also counts failed tasks, and Failures also the requests of earlier deploys.
+	rejections := int(min(r.rec.StepFailures, sent.GetFailures()))
+	const problem = "the load balancer did not confirm the new settings"
+	var cause string
+	switch {
+	case rejections > *r.policy.Retries:
+		cause = fmt.Sprintf("%s, and failed %s (%s)", problem, times(rejections), formatTolerated(*r.policy.Retries))
+	case !ro.mesos.subscribed || ro.awaitDeadline(r, step):
+		j.stopWait = "load balancer has yet to confirm the new settings"
+		return
+	default:
+		cause = fmt.Sprintf("%s within %s", problem, r.policy.Deadline)
+	}
+	response := cmp.Or(sent.Rejection(), "it did not respond")
+	ro.failDeploy(r, cause+": "+response, api.Diagnosis{
+		Cause:    diagnose.Detailed("The load balancer did not confirm the new settings", response),
+		NextStep: "Check the load balancer, and the job's `balancer` settings.",
+		Command:  "perigee explain " + j.rec.Key,
+	})
+}
