@@ -38,6 +38,8 @@ type upstreams struct {
 	sent bool // this leader has sent the request in rec.Change
 	// holdsKills means that some KILL waits for the load balancer; see task.holdKill.
 	holdsKills bool
+	// hasTriedRemoval means that this leader has sent a request since the job's removal began.
+	hasTriedRemoval bool
 
 	// State derived from the load balancer's lists.
 	listAtResponse uint64 // number of the newest list at the last response
@@ -195,7 +197,7 @@ func (b *balancers) syncJob(j *job) {
 		return
 	case len(add)+len(remove) == 0 && same && !j.upstreams.rec.IsFailing():
 		return
-	case j.rec.Removing && j.upstreams.rec.Failures >= maxBalancerAttempts:
+	case j.rec.Removing && j.upstreams.rec.Failures >= maxBalancerAttempts && j.upstreams.hasTriedRemoval:
 		b.emit(&record.Event{Type: "job.balancer_failed", Job: j.rec.Key, Actor: byPerigee,
 			Reason: fmt.Sprintf("gave up: the load balancer may still have %s", formatAddresses(remove))})
 		b.deleteUpstreams(j)
@@ -209,13 +211,20 @@ func (b *balancers) syncJob(j *job) {
 	if spec.Balancer != nil {
 		rec.Service = encodeService(spec)
 	}
+	isLeaving := j.rec.Removing || spec.Balancer == nil
+	if isLeaving && rec.IsFailing() { // the newest settings may be the cause
+		if working := j.lastWorkingService(); working != nil {
+			rec.Service = encodeService(working)
+		}
+	}
+	j.upstreams.hasTriedRemoval = j.rec.Removing
 	rec.Change = &record.UpstreamChange{Id: b.newID(), Add: add, Remove: remove, Replace: rec.Replace && len(add) > 0,
 		Delete: j.rec.Removing && len(add) == 0 && len(remove) == len(rec.All) && !j.upstreams.foreign}
 	rec.Change.CreatedAt = b.now
-	if leaving := j.rec.Removing || spec.Balancer == nil; leaving || rec.Change.Replace {
+	if isLeaving || rec.Change.Replace {
 		if successor := b.successor(j); successor != nil {
 			rec.Change.Replace, rec.Change.Delete = false, false
-			if leaving { // keep the successor's path and options
+			if isLeaving { // keep the successor's path and options
 				rec.Service = encodeService(successor.target().class.spec)
 			}
 		}

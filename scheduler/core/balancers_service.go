@@ -20,6 +20,19 @@ func encodeService(spec *api.Spec) []byte {
 	return text
 }
 
+// lastWorkingService returns the spec of the job's newest successful deploy with the load balancer service that has its
+// instances, or nil.
+func (j *job) lastWorkingService() *api.Spec {
+	id := j.upstreams.service().Service
+	for _, d := range slices.Backward(j.deploys) {
+		spec := d.class.spec
+		if d.rec.State == deploySucceeded && spec.Balancer != nil && spec.Balancer.Service == id {
+			return spec
+		}
+	}
+	return nil
+}
+
 // jobsByService returns the sorted keys of the jobs that use each load balancer service.
 func (s *state) jobsByService() map[string][]string {
 	all := map[string][]string{}

@@ -166,3 +166,22 @@ func TestBalancerSettings_AreAwaitedUntilTheDeadline(t *testing.T) {
 	require.Equal(t, "/shop", c.path)
 	require.Empty(t, c.jobRecord(frontend).StopWait)
 }
+
+func TestBalancerSettings_ThatWereRejectedHoldUpNoRemoval(t *testing.T) {
+	for name, leave := range map[string]func(*routedCluster) Op{
+		"the balancer is dropped": func(c *routedCluster) Op { return c.service(frontend, 1, withoutBalancer) },
+		"with new tasks":          func(c *routedCluster) Op { return c.service(frontend, 2, withoutBalancer) },
+		"the job is removed":      func(*routedCluster) Op { return RemoveJob{Job: frontend} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newRoutedCluster(t)
+			c.deployFields(behindBalancer)
+			c.deployFields(balancedAt("/taken"), `"update":{"on_failure":"stop"}`)
+			c.run(400)
+			require.GreaterOrEqual(t, int(c.core.jobByKey[frontend].upstreams.rec.Failures), maxBalancerAttempts)
+			c.submit(leave(c))
+			c.run(120)
+			require.Empty(t, c.upstreams)
+		})
+	}
+}
