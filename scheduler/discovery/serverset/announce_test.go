@@ -102,3 +102,22 @@ func TestWait(t *testing.T) {
 	}, web)
 	require.Eventually(t, ready, timeout, time.Millisecond)
 }
+
+// A task that has started during a change in place stays when that is rolled back, and has to move with the others.
+func TestRolledBackMove(t *testing.T) {
+	t.Parallel()
+	o, r, chroot := options(t)
+	c := newCluster(t)
+	first := c.deploy(web, nil, false)
+	at := c.start(web, first, 0)
+	c.lead(1, o)
+	at = append(at, c.start(web, c.deploy(web, &api.Announce{ServerSet: "/moved"}, true), 1)...)
+	awaitMembers(t, r, chroot+"/moved", at...)
+
+	c.edit(web, func(job *record.Job) {
+		job.Deploy = first
+		job.Stable = first
+	})
+	awaitMembers(t, r, chroot+"/"+web, at...)
+	awaitGone(t, r, chroot+"/moved")
+}

@@ -148,14 +148,13 @@ func (k *knownMembers) find(t *record.Task, a *announceSpec) (member, bool) {
 	return member{}, false
 }
 
-// effectiveDeploy returns the deploy whose settings apply to a task of own. That is the latest deploy with the
-// same task settings, because a deploy that only moves the announcement does not restart tasks.
-func effectiveDeploy(own *record.Deploy, later ...*record.Deploy) *record.Deploy {
-	for _, d := range later {
-		switch {
-		case d == nil:
-		case own == nil, d.TaskGeneration() == own.TaskGeneration() && d.Number > own.Number:
-			own = d
+// effectiveDeploy returns the deploy whose settings apply to a task of own: the current or else the stable one, if that
+// would keep the task. A deploy that only moves the announcement restarts no task, and neither does its rollback.
+func effectiveDeploy(own, stable, current *record.Deploy) *record.Deploy {
+	own = cmp.Or(own, stable, current)
+	for _, d := range []*record.Deploy{current, stable} {
+		if d != nil && d.TaskGeneration() == own.TaskGeneration() {
+			return d
 		}
 	}
 	return own
