@@ -256,7 +256,9 @@ func (e *ensemble) markFailed(s *set, err error) {
 	time.AfterFunc(wait, func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.enqueue(s)
+		if e.sets[s.path] == s { // after a reconnect, it may have been removed in the meantime
+			e.enqueue(s)
+		}
 	})
 }
 
