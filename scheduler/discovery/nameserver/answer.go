@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
@@ -200,8 +199,7 @@ func (s *Server) resolveHosts(m *dns.Msg, names []string) map[string][]net.IP {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
 	defer cancel()
 	found := s.hosts.lookup(ctx, names)
-	hasAddress := func(name string) bool { return len(found[name]) > 0 }
-	if len(names) > 0 && !slices.ContainsFunc(names, hasAddress) {
+	if len(names) > 0 && !hasAnyAddress(found) {
 		m.Rcode = dns.RcodeServerFailure
 	}
 	return found

@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"context"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -48,10 +49,10 @@ func (h *hostCache) close() {
 }
 
 // lookup returns the addresses of hosts by name. It waits for hosts without a cached address until ctx is
-// done.
+// done. If a host's last lookup has failed, it does so only if no other host has an address.
 func (h *hostCache) lookup(ctx context.Context, names []string) map[string][]net.IP {
 	found := make(map[string][]net.IP, len(names))
-	waits := map[string]chan struct{}{}
+	waits, retries := map[string]chan struct{}{}, map[string]chan struct{}{}
 	h.mu.Lock()
 	for _, name := range names {
 		if ip := net.ParseIP(name); ip != nil {
@@ -71,11 +72,20 @@ func (h *hostCache) lookup(ctx context.Context, names []string) map[string][]net
 			k.pending = make(chan struct{})
 			h.workers.Go(func() { h.refresh(name, k) })
 		}
-		if found[name] = k.ips; len(k.ips) == 0 && k.pending != nil {
+		found[name] = k.ips
+		if len(k.ips) > 0 || k.pending == nil {
+			continue
+		}
+		if k.lookedUpAt.IsZero() {
 			waits[name] = k.pending
+		} else {
+			retries[name] = k.pending
 		}
 	}
 	h.mu.Unlock()
+	if !hasAnyAddress(found) {
+		maps.Copy(waits, retries)
+	}
 	for name, done := range waits {
 		select {
 		case <-done:
@@ -86,6 +96,15 @@ func (h *hostCache) lookup(ctx context.Context, names []string) map[string][]net
 		h.mu.Unlock()
 	}
 	return found
+}
+
+func hasAnyAddress(found map[string][]net.IP) bool {
+	for _, ips := range found {
+		if len(ips) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (h *hostCache) refresh(name string, k *hostEntry) {

@@ -94,3 +94,31 @@ func TestSilentHosts_HideNoOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestSilentHost_DelaysQueriesOnlyAtFirst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		recoversAt := time.Now().Add(time.Minute)
+		h := newHostCache(func(ctx context.Context, host string) ([]net.IP, error) {
+			if host == "silent" && time.Now().Before(recoversAt) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return []net.IP{net.ParseIP("10.0.0.1")}, nil
+		})
+		defer h.close()
+		lookup := func(names ...string) map[string][]net.IP {
+			ctx, cancel := context.WithTimeout(t.Context(), resolveTimeout)
+			defer cancel()
+			return h.lookup(ctx, names)
+		}
+		lookup("agent", "silent")
+		time.Sleep(lookupTimeout + negativeTTL)
+		start := time.Now()
+		require.NotEmpty(t, lookup("agent", "silent")["agent"])
+		require.Zero(t, time.Since(start))
+
+		time.Sleep(time.Until(recoversAt))
+		require.NotEmpty(t, lookup("silent")["silent"], "a query for this host alone waits for it")
+	})
+}
