@@ -28,8 +28,6 @@ const (
 	pollMax = 2 * time.Second
 	// cancelTimeout is how long the load balancer may take to revert a canceled request.
 	cancelTimeout = 30 * time.Second
-	// leasePollInterval is how often a paused request checks whether the lease has been renewed.
-	leasePollInterval = 100 * time.Millisecond
 	// maxConcurrentCalls is the maximum number of concurrent calls.
 	maxConcurrentCalls = 32
 )
@@ -146,17 +144,6 @@ func (r *Runner) change(ctx context.Context, c core.ChangeUpstreams) {
 	}
 }
 
-// awaitLease waits while the lease has lapsed, and reports whether this scheduler still leads. A request must outlast
-// the lapse: if the lease is renewed, no new leader repeats it, and core waits for its outcome.
-func (r *Runner) awaitLease(ctx context.Context) bool {
-	for !r.Leads() {
-		if !r.IsElected() || retry.Sleep(ctx, leasePollInterval) != nil {
-			return false
-		}
-	}
-	return true
-}
-
 // sendAndWait sends a request and waits for its outcome. It cancels the request after a timeout.
 func (r *Runner) sendAndWait(ctx context.Context, c core.ChangeUpstreams) (done bool, message string) {
 	if r.URL == "" {
@@ -175,12 +162,18 @@ func (r *Runner) sendAndWait(ctx context.Context, c core.ChangeUpstreams) (done 
 
 // poll retries a call until the load balancer has received it, and then polls the state of the request until it is
 // final or limit has passed.
+//
+// While the lease has lapsed, it skips its calls but does not give up: if the lease is renewed, no new leader repeats
+// the request, and core waits for its outcome.
 func (r *Runner) poll(ctx context.Context, method string, c core.ChangeUpstreams, limit time.Duration) response {
 	deadline, next := time.Now().Add(limit), method
 	backoff := retry.Backoff{Min: pollMin, Max: pollMax}
 	for attempt := 1; ; attempt++ {
-		if !r.awaitLease(ctx) {
-			return response{state: unknown}
+		if !r.Leads() {
+			if !r.IsElected() || retry.Sleep(ctx, backoff.Delay(attempt)) != nil {
+				return response{state: unknown}
+			}
+			continue
 		}
 		resp := r.call(ctx, next, c)
 		switch {
