@@ -350,7 +350,7 @@ type Hold struct {
 	Patience      int64  `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"`  // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
 	Lasts         int64  `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`        // time from its turn to its end, in ms; 0 if until is set or it never ends
 	Awaits        string `protobuf:"bytes,19,opt,name=awaits,proto3" json:"awaits,omitempty"`       // a job whose instances that cannot move keep the drain from beginning or ending
-	Suspended     *Hold  `protobuf:"bytes,20,opt,name=suspended,proto3" json:"suspended,omitempty"` // if planned: a user's hold, which applies again after the maintenance
+	Suspended     *Hold  `protobuf:"bytes,20,opt,name=suspended,proto3" json:"suspended,omitempty"` // a user's hold that applies again after this drain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
