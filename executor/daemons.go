@@ -2,6 +2,7 @@ package executor
 
 import (
 	"log"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,29 +15,38 @@ import (
 // startVariable identifies one start of a sidecar, as NAME/NUMBER.
 const startVariable = "PERIGEE_SIDECAR_START"
 
-// maxStartsWithDaemons is how many successful starts of a sidecar may have running daemons. Some must be spared,
-// because the sidecar may be a script that starts a daemon unless that is running.
+// maxStartsWithDaemons is how many starts of a sidecar may have running daemons. Some must be spared, even after a
+// crash, because the task may depend on a daemon that the sidecar does not start again.
 const maxStartsWithDaemons = 16
 
-// startID returns the value of startVariable for the sidecar's current or last process.
-func (s *sidecar) startID() string { return s.Name + "/" + strconv.Itoa(s.restarts) }
+// startID returns the value of startVariable for one of the sidecar's starts, which are numbered from 0.
+func (s *sidecar) startID(start int) string { return s.Name + "/" + strconv.Itoa(start) }
 
-// killDaemons kills the daemons of the sidecar's last process if that has failed, since they could hold ports or locks
-// that a restart needs, or if daemons pile up.
-func (s *sidecar) killDaemons(hasFailed bool) {
-	daemons := process.GroupByVariable(startVariable)
-	pids := daemons[s.startID()]
-	if len(pids) == 0 {
+// killDaemons kills the daemons of the sidecar's last process if that was unhealthy, and older ones if they pile up.
+func (s *sidecar) killDaemons(wasUnhealthy bool) {
+	if wasUnhealthy {
+		process.KillByVariable(startVariable, s.startID(s.restarts), killTimeout)
+	}
+	starts := s.startsWithDaemons()
+	excess := len(starts) - maxStartsWithDaemons
+	if excess <= 0 {
 		return
 	}
-	starts := 0
-	for id := range daemons {
-		if strings.HasPrefix(id, s.Name+"/") {
-			starts++
+	// The oldest may be a daemon that is started only once. The newest may have replaced the others, as in a reload.
+	for _, start := range starts[1 : 1+excess] {
+		log.Printf("sidecar %s: killing the daemons of its start %d", s.Name, start)
+		process.KillByVariable(startVariable, s.startID(start), killTimeout)
+	}
+}
+
+// startsWithDaemons returns the sidecar's starts that have running daemons, oldest first.
+func (s *sidecar) startsWithDaemons() (starts []int) {
+	for id := range process.GroupByVariable(startVariable) {
+		number, isOwn := strings.CutPrefix(id, s.Name+"/")
+		if start, err := strconv.Atoi(number); isOwn && err == nil {
+			starts = append(starts, start)
 		}
 	}
-	if hasFailed || starts > maxStartsWithDaemons {
-		log.Printf("sidecar %s: killing the processes %v, which it has left", s.Name, pids)
-		process.KillByVariable(startVariable, s.startID(), killTimeout)
-	}
+	slices.Sort(starts)
+	return starts
 }

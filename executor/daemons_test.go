@@ -26,26 +26,52 @@ func (r *run) liveDaemons(file string) []string {
 	})
 }
 
+// holdAtStart20 begins the command of a sidecar that stays up from its 20th start.
+const holdAtStart20 = "printf x >> starts; grep -q 'x\\{20\\}' starts && exec sleep 1000; "
+
+func (r *run) awaitStart20() {
+	r.t.Helper()
+	r.eventually("20 starts", func() bool { return r.file("starts") == strings.Repeat("x", 20) })
+}
+
 func TestDaemons_OfARestartingSidecarDoNotPileUp(t *testing.T) {
 	t.Parallel()
-	const holdAtStart20 = "printf x >> starts; grep -q 'x\\{20\\}' starts && exec sleep 1000; "
-	for name, test := range map[string]struct {
-		command string
-		want    int
-	}{
-		"it fails":          {startDaemon("own") + "exit 1", 0},
-		"it succeeds":       {startDaemon("own") + "exit 0", 16},
-		"it keeps one up":   {"test -e own && exit 0; " + startDaemon("own") + "exit 0", 1},
-		"later starts fail": {"test -e own && exit 1; " + startDaemon("own") + "exit 0", 1},
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, exit := range []string{"exit 0", "exit 1"} {
+		t.Run(exit, func(t *testing.T) {
 			t.Parallel()
 			other := startDaemon("others") + "exec sleep 1000"
-			r := start(t, withSidecars(other, api.Sidecar{Command: holdAtStart20 + test.command},
+			r := start(t, withSidecars(other, api.Sidecar{Command: holdAtStart20 + startDaemon("own") + exit},
 				api.Sidecar{Command: other}))
-			r.eventually("20 starts", func() bool { return r.file("starts") == strings.Repeat("x", 20) })
-			require.Len(t, r.liveDaemons("own"), test.want)
+			r.awaitStart20()
+			r.eventually("the end of surplus daemons", func() bool { return len(r.liveDaemons("own")) <= 16 })
+			started := strings.Fields(r.file("own"))
+			oldest, newest := started[:1], started[len(started)-15:]
+			require.Equal(t, slices.Concat(oldest, newest), r.liveDaemons("own"))
 			r.eventually("the daemons of other processes", func() bool { return len(r.liveDaemons("others")) == 2 })
 		})
 	}
+}
+
+// A sidecar that reloads a proxy when its configuration changes does not start it again after its own crash.
+func TestDaemons_OutliveTheirSidecarsExit(t *testing.T) {
+	t.Parallel()
+	for _, exit := range []string{"exit 0", "exit 1"} {
+		t.Run(exit, func(t *testing.T) {
+			t.Parallel()
+			startOnce := "test -e own && " + exit + "; " + startDaemon("own") + exit
+			r := start(t, withSidecars("exec sleep 1000", api.Sidecar{Command: holdAtStart20 + startOnce}))
+			r.awaitStart20()
+			require.Len(t, r.liveDaemons("own"), 1)
+		})
+	}
+}
+
+func TestDaemons_OfAnUnhealthySidecarAreKilled(t *testing.T) {
+	t.Parallel()
+	command := "test -e own && exec sleep 1000; " + startDaemon("own") + "exec sleep 1000"
+	r := start(t, withSidecars("exec sleep 1000", api.Sidecar{Command: command, Health: untilSick()}))
+	r.await("RUNNING")
+	daemon := r.pid("own")
+	r.write("sick", "")
+	r.awaitDead(daemon)
 }

@@ -137,7 +137,7 @@ func (s *sidecar) run() {
 				s.t.processes.set(s.Name, func(m *processEntry) { m.State = api.ProcessStopped })
 				return
 			}
-			s.killDaemons(exit == nil || !exit.OK())
+			s.killDaemons(exit == nil)
 			s.restarts++
 			s.t.processes.set(s.Name, func(m *processEntry) { m.Restarts = s.restarts })
 			continue
@@ -244,7 +244,7 @@ func (s *sidecar) runOnce() (*process.Exit, string) {
 		s.started, s.startedAt = true, start
 	}
 	c.Name = s.Name
-	c.Env = append(c.Env, startVariable+"="+s.startID())
+	c.Env = append(c.Env, startVariable+"="+s.startID(s.restarts))
 	p, err := s.t.children.Start(c)
 	if err != nil {
 		return nil, err.Error()
