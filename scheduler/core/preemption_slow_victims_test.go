@@ -101,3 +101,51 @@ func TestPreempt_ClaimsOfPinnedTasksSurviveAFailover(t *testing.T) {
 	require.Equal(t, 2, c.launched(productionService))
 	require.Equal(t, 2, c.preempted())
 }
+
+// claimBesidePerAgent runs a per-agent service on a full cluster, and lets a run await a slow victim on one agent.
+func claimBesidePerAgent(t *testing.T, job string) *fullCluster {
+	c := newSlowStopCluster(t, 2)
+	c.submit(c.service(job, 0.3, `"per_agent":true`))
+	c.pass(minute)
+	c.startRuns(productionBatch, 3.9, 1, onFirst)
+	c.pass(2 * minute)
+	require.Len(t, c.ready(job), 2)
+	require.Equal(t, 1, c.preempted())
+	return c
+}
+
+func TestPreempt_APerAgentTaskIsReplacedBesideASlowVictim(t *testing.T) {
+	for _, job := range []string{productionService, "web/devel/logs"} {
+		for name, replace := range map[string]func(*fullCluster){
+			"after a crash": func(c *fullCluster) {
+				for _, task := range c.ready(job) {
+					c.end(c.agent(task.Agent), task.Id, MesosFailed)
+				}
+			},
+			"by a deploy": func(c *fullCluster) { c.submit(c.service(job, 0.29, `"per_agent":true`)) },
+		} {
+			t.Run(job+" "+name, func(t *testing.T) {
+				c := claimBesidePerAgent(t, job)
+				old := c.ready(job)
+				replace(c)
+				c.pass(5 * minute)
+				require.Len(t, c.ready(job), 2)
+				for i, task := range c.ready(job) {
+					require.NotEqual(t, old[i].Id, task.Id)
+				}
+				c.pass(25 * minute)
+				require.Equal(t, 1, c.launched(productionBatch))
+				require.Equal(t, 1, c.preempted())
+			})
+		}
+	}
+}
+
+func TestPreempt_OtherProductionLeavesWhatTheClaimNeeds(t *testing.T) {
+	c := newSlowStopCluster(t, 2)
+	c.startRuns(productionBatch, 4.2, 1, onFirst) // needs the victim's CPUs and most of the free ones
+	c.pass(2 * minute)
+	c.startRuns("web/prod/small", 0.3, 1, onFirst)
+	c.pass(30_000)
+	require.Zero(t, c.launched("web/prod/small"))
+}

@@ -162,7 +162,8 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 		return false
 	default:
 		takesPorts := cl.ports > 0 && cl.portsOn(a) < cl.ports+c.ports
-		return !cl.usable(a, a.free).Minus(cl.need).covers(c.need) || takesPorts || cl.sharesPortWith(c.class)
+		rest := cl.usable(a, cl.sharedWithClaim(a)).Minus(cl.need)
+		return !rest.covers(c.need) || takesPorts || cl.sharesPortWith(c.class)
 	}
 }
 

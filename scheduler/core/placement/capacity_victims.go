@@ -51,6 +51,23 @@ func (a *agent) awaitsVictims() bool {
 	return a.victims > 0 && slices.ContainsFunc(a.residents, isVacating)
 }
 
+// sharedWithClaim returns the resources that must suffice for both a class and the claim on an agent. Production and
+// per-agent tasks cannot wait for a slow victim, so they may use what is free if the victims will meet the claim.
+func (cl *Class) sharedWithClaim(a *agent) Amounts {
+	isUrgent := cl.Production || cl.isPerAgent
+	includesVictims := cl.Production && a.placer.checksStop // see afterStop
+	if !isUrgent || includesVictims || !a.isPreempted() {
+		return a.free
+	}
+	room := a.free.Min(a.unused()) // the offers may have the resources of a victim whose end has yet to be reported
+	for i := range a.residents {
+		if r := &a.residents[i]; r.isVacating(a.placer.now) {
+			room = room.Plus(r.class.TaskNeed())
+		}
+	}
+	return room.Max(a.free)
+}
+
 func (a *agent) hasLapsedClaim() bool { return a.isPreempted() && !a.claim.isCounted() }
 
 // forPreemption returns an agent as a search for victims sees it: a copy if its claim has lapsed.

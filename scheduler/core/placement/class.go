@@ -47,6 +47,7 @@ type Class struct {
 	runtime      Runtime
 	downloads    []string // see downloadsOf
 	isService    bool     // services prefer hosts without other instances
+	isPerAgent   bool
 	spread       []string // attributes to spread tasks over
 	levels       []string // spread without the host
 	levelsKey    string   // key of their grouping
@@ -111,6 +112,7 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		ports: len(spec.Ports), isService: spec.Kind == api.KindService, runtime: runtime, downloads: req.downloads,
 		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), shares: req.shares, isSlow: req.isSlow()}
 	cl.setVolumes(spec)
+	cl.isPerAgent = spec.PerAgent
 	cl.timings.timeout = spec.Timeout.Millis()
 	if spec.Stop != nil {
 		cl.drain = spec.Stop.Drain.Millis()
