@@ -269,7 +269,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		}
 		if !place(l, t, l.class, a, executor) {
 			h.skip()
-		} else if l.class.HasSizes() {
+		} else if l.class.HasSizes() || !l.class.isService {
 			h.requeue()
 		}
 	}

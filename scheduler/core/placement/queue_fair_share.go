@@ -106,8 +106,8 @@ func (t *turns) skip() {
 	}
 }
 
-// requeue puts the lane whose turn it is behind those of its share that have older tasks. Otherwise the sizes of a
-// build would start one after the other, and a size that keeps arriving would stay ahead of all others.
+// requeue puts the lane whose turn it is behind its equals that have older tasks. Otherwise the sizes of a build would
+// start one after the other, and a job or size whose runs keep arriving would stay ahead of all others.
 func (t *turns) requeue() {
 	l := t.first[0]
 	if head := l.head(); head != nil {
