@@ -101,9 +101,12 @@ func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsIn
 	if r.OneOff != "" || !isUnsetOr(in.Workflow, cmp.Or(r.Workflow, "none")) {
 		return false
 	}
-	if in.Kind != "" || in.State != "" || in.Failing {
+	if in.State != "" && in.State != s.finder.StateOf(v, r) {
+		return false
+	}
+	if in.Kind != "" || in.Failing {
 		f := s.finder.FactsOf(v, r)
-		if !isUnsetOr(in.Kind, string(f.Kind)) || !isUnsetOr(in.State, f.State) {
+		if !isUnsetOr(in.Kind, string(f.Kind)) {
 			return false
 		}
 		if isFailing := f.Tasks.Failing+f.Tasks.Unreachable > 0; in.Failing && !isFailing {

@@ -105,6 +105,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	f, needs := new(Facts), NewResourceLookup(s.Specs, v, r.Key)
 	var failingSidecar, oldest *record.Task
 	var checks failingChecks
+	cluster := v.Cluster()
 	f.Tasks = countTasks(v, r, func(t *record.Task) {
 		if failingSidecar == nil && sidecarFailure(t) != "" {
 			failingSidecar = t
@@ -116,7 +117,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 		if t.Ready && t.QuickFailures >= instance.CrashLoopFailures && t.ReadyAt > f.afterCrashes.GetReadyAt() {
 			f.afterCrashes = t
 		}
-		f.credentials.add(v.Cluster(), t)
+		f.credentials.add(cluster, t)
 		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
 		f.Pinned = f.Pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
@@ -264,15 +265,33 @@ func isInProgress(d *record.Deploy) bool {
 			d.State == record.DeployState_DEPLOY_STATE_ROLLING_BACK)
 }
 
-// jobState summarizes the state of a job in one word.
-func jobState(r *record.Job, latest *record.Deploy, f *Facts) string {
-	switch kind, tasks := f.Kind, f.Tasks; {
+// StateOf returns Facts.State. It does not read the tasks of a job that is deploying, which change all the time.
+func (s *Finder) StateOf(v *engine.View, r *record.Job) string {
+	if state := overridingState(r, v.Deploy(r.Key, r.LastDeploy)); state != "" {
+		return state
+	}
+	return s.FactsOf(v, r).State
+}
+
+// overridingState returns the state of a job if it does not depend on its tasks and runs, or "".
+func overridingState(r *record.Job, latest *record.Deploy) string {
+	switch {
 	case r.Removing:
 		return "removing"
 	case r.Paused:
 		return "paused"
 	case isInProgress(latest):
 		return "deploying"
+	}
+	return ""
+}
+
+// jobState summarizes the state of a job in one word.
+func jobState(r *record.Job, latest *record.Deploy, f *Facts) string {
+	if state := overridingState(r, latest); state != "" {
+		return state
+	}
+	switch kind, tasks := f.Kind, f.Tasks; {
 	case f.Active > 0:
 		return "running"
 	case f.Waiting > 0:

@@ -50,7 +50,7 @@ func (in instanceTasks) evidence() diagnose.Instance {
 }
 
 func shortageOf(v *engine.View, r *record.Job) (out shortage) {
-	instances := map[uint32]instanceTasks{}
+	instances := make(map[uint32]instanceTasks, r.Instances)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		in := instances[t.Instance]
 		in.wasReady = in.wasReady || t.ReadyAt != 0
