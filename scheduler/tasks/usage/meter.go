@@ -107,6 +107,9 @@ func (m *Meter) Run(ctx context.Context) error {
 		m.round.Store(int64(m.roundTime(agents)))
 		next, gap := time.Now(), m.Period()/time.Duration(len(agents))
 		for _, a := range agents {
+			if !m.IsLeader() {
+				break
+			}
 			select {
 			case sem <- struct{}{}:
 			case <-ctx.Done():

@@ -309,3 +309,14 @@ func TestMeter_TellsMissingStatisticsFromLateOnes(t *testing.T) {
 		require.False(t, m.IsUnreported("one"))
 	})
 }
+
+func TestMeter_FormerLeaderAbandonsItsRound(t *testing.T) {
+	t.Parallel()
+	c := &cluster{leads: true, memory: mib, tasks: map[string][]string{"a": {"1"}, "b": {"2"}, "c": {"3"}}}
+	withMeter(t, c, func(m *usage.Meter) {
+		c.set(func() { c.leads = false })
+		time.Sleep(time.Minute)
+
+		c.set(func() { require.Len(t, c.requests, 1, "only the first agent was queried") })
+	})
+}
