@@ -59,8 +59,11 @@ type ChangeUpstreams struct {
 	Delete       bool               // the job is being removed, and Remove has all of its remaining instances
 }
 
-// Announced reports tasks that are now in their ServerSets.
-type Announced struct{ Tasks []string }
+// Announced reports what has waited for a ServerSet, and is now in it.
+type Announced struct {
+	Tasks   []string
+	Deploys map[string]uint32 // changes in place, by job
+}
 
 func (Announced) isInput() {}
 

@@ -128,6 +128,7 @@ func (c *Core) apply(e Input) {
 		c.balancers.handleList(e)
 	case Announced:
 		c.tasks.handleAnnounced(e)
+		c.rollouts.handleAnnouncedDeploys(e.Deploys)
 	case Features:
 		c.features = e.Names
 	case Histories:

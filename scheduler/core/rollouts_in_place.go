@@ -14,12 +14,12 @@ func isInPlaceChange(d *deploy, u *admit.Unit) bool {
 		equalExcept(*d.class.unit.Full, *u.Full, (*api.Spec).ClearInPlace)
 }
 
-// deployInPlace ends a deploy that replaces no task, unless it has instances or a load balancer to wait for.
+// deployInPlace ends a deploy that replaces no task, unless it has instances or routes to wait for.
 func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 	const reason = "changed in place: no task is replaced"
 	tally := ds.tallyInstances(j, rec.Resumed)
 	switch {
-	case j.awaitsBalancerSettings(rec.Back):
+	case j.awaitsBalancerSettings(rec.Back), j.awaitsAnnouncement(rec):
 		ds.rollouts.beginRollout(j, d, rec)
 	case j.rec.Paused, tally.ready == int(j.rec.Instances):
 		ds.succeedImmediately(j, d, reason)

@@ -61,6 +61,8 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.failDeploy(r, ro.describeLackOfProof(r, step), ro.diagnoseStep(r, step))
 	case r.job.awaitsBalancerSettings(r.rec.Back):
 		ro.checkBalancerSettings(r, step)
+	case r.job.awaitsAnnouncement(r.rec):
+		ro.checkAnnouncement(r, step)
 	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
 		(!step.Last() || ro.switchBalancer(r, n) && !ro.awaitTraffic(r)):
 		ro.completeStep(r, n, step.Last())

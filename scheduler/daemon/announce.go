@@ -75,8 +75,8 @@ func (a announcerEngine) Leads() bool { return a.engine.Leads() }
 
 func (a announcerEngine) View() serverset.View { return a.engine.View() }
 
-func (a announcerEngine) Announced(ctx context.Context, tasks []string) error {
-	return a.engine.Deliver(ctx, core.Announced{Tasks: tasks})
+func (a announcerEngine) Announced(ctx context.Context, tasks []string, deploys map[string]uint32) error {
+	return a.engine.Deliver(ctx, core.Announced{Tasks: tasks, Deploys: deploys})
 }
 
 func (a announcerEngine) Changes() serverset.Changes { return a.engine.JobChanges() }

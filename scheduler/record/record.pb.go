@@ -2781,6 +2781,7 @@ type Rollout struct {
 	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
 	OldIsDown      bool            `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
 	SkipsStandby   bool            `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
+	Announced      bool            `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place with announce.wait: its ServerSet has been written
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3168,6 +3169,13 @@ func (x *Rollout) GetOldIsDown() bool {
 func (x *Rollout) GetSkipsStandby() bool {
 	if x != nil {
 		return x.SkipsStandby
+	}
+	return false
+}
+
+func (x *Rollout) GetAnnounced() bool {
+	if x != nil {
+		return x.Announced
 	}
 	return false
 }
@@ -6647,7 +6655,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xd0\x10\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xee\x10\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -6708,7 +6716,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12&\n" +
 	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x12 \n" +
 	"\vold_is_down\x18x \x01(\bR\vold_is_down\x12$\n" +
-	"\rskips_standby\x18y \x01(\bR\rskips_standby\x1a;\n" +
+	"\rskips_standby\x18y \x01(\bR\rskips_standby\x12\x1c\n" +
+	"\tannounced\x18z \x01(\bR\tannounced\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aB\n" +

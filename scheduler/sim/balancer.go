@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -168,18 +169,29 @@ func (c *checks) balancerMismatch() string {
 	return ""
 }
 
-// announce tells a leader that the durable tasks that wait for their ServerSets are in them.
+// announce tells a leader that the durable tasks and deploys that wait for their ServerSets are in them.
 func (s *schedulerProcess) announce() {
-	var in core.Announced
+	in := core.Announced{Deploys: map[string]uint32{}}
 	for _, t := range s.w.journal.live.byKey {
 		if t.Proven && !t.Ready && t.StopAt == 0 {
 			in.Tasks = append(in.Tasks, t.Id)
 		}
 	}
-	if len(in.Tasks) > 0 {
+	for _, j := range s.w.journal.jobRecords {
+		if s.w.journal.waitsToBeAnnounced(j) {
+			in.Deploys[j.Key] = j.Deploy
+		}
+	}
+	if len(in.Tasks)+len(in.Deploys) > 0 {
 		slices.Sort(in.Tasks)
 		s.inbox = append(s.inbox, in)
 	}
+}
+
+// waitsToBeAnnounced reports whether a job has an unfinished change in place with announce settings.
+func (s *state) waitsToBeAnnounced(j *record.Job) bool {
+	d, _ := s.decoded[record.DeployKey(j.Key, j.Deploy)].(*record.Deploy)
+	return d != nil && d.IsInPlace() && !d.State.Terminal() && bytes.Contains(d.Spec, []byte(`"announce"`))
 }
 
 // removeUnknown removes the services for which a restored state has no upstreams, as an operator has to.

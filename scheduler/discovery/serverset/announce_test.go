@@ -121,3 +121,32 @@ func TestRolledBackMove(t *testing.T) {
 	awaitMembers(t, r, chroot+"/"+web, at...)
 	awaitGone(t, r, chroot+"/moved")
 }
+
+func TestMoveThatWaits_KeepsTheOldSetUntilTheNewOneIsWritten(t *testing.T) {
+	t.Parallel()
+	o, r, chroot := options(t)
+	c := newCluster(t)
+	const otherTeams = "data/prod/other"
+	c.deploy(otherTeams, &api.Announce{ServerSet: "/taken"}, false)
+	at := c.start(web, c.deploy(web, nil, false), 0)
+	c.lead(1, o)
+	awaitMembers(t, r, chroot+"/"+web, at...)
+
+	for _, unusable := range []string{"/taken", "zk://zk.invalid/zookeeper/reserved"} {
+		c.deploy(web, &api.Announce{ServerSet: unusable, Wait: true}, true)
+		at = append(at, c.start(web, 1, uint32(len(at)))...)
+		awaitMembers(t, r, chroot+"/"+web, at...)
+		require.EqualValues(t, 1, c.Job(web).Stable, "%s was reported as announced", unusable)
+	}
+
+	moved := c.deploy(web, &api.Announce{ServerSet: "/moved", Wait: true}, true)
+	awaitGone(t, r, chroot+"/"+web)
+	members, _, err := r.Members(chroot + "/moved")
+	require.NoError(t, err)
+	require.Len(t, members, len(at))
+	require.Equal(t, moved, c.Job(web).Stable)
+
+	otherPort := c.deploy(web, &api.Announce{ServerSet: "/moved", Port: "http", Wait: true}, true)
+	require.Eventually(t, func() bool { return c.Job(web).Stable == otherPort }, timeout, time.Millisecond,
+		"a change that needs no write is reported too")
+}

@@ -23,8 +23,8 @@ type Scheduler interface {
 	View() View
 	// Changes returns a stream of changed jobs, starting now.
 	Changes() Changes
-	// Announced reports that tasks whose readiness depends on their announcement have been announced.
-	Announced(ctx context.Context, tasks []string) error
+	// Announced reports that tasks and deploys that wait for their announcement have been announced.
+	Announced(ctx context.Context, tasks []string, deploys map[string]uint32) error
 }
 
 // Changes is a stream of changed jobs. Next returns the jobs that changed since its last call, or all if

@@ -48,8 +48,8 @@ func (r *benchEngine) LeaderContext(ctx context.Context) (context.Context, conte
 
 func (r *benchEngine) View() serverset.View       { return r.Engine.View() }
 func (r *benchEngine) Changes() serverset.Changes { return r.JobChanges() }
-func (r *benchEngine) Announced(ctx context.Context, tasks []string) error {
-	return r.Deliver(ctx, core.Announced{Tasks: tasks})
+func (r *benchEngine) Announced(ctx context.Context, tasks []string, deploys map[string]uint32) error {
+	return r.Deliver(ctx, core.Announced{Tasks: tasks, Deploys: deploys})
 }
 
 // Perform implements engine.Caller.

@@ -21,7 +21,7 @@ type ensemble struct {
 	registry    *registry
 	term        term
 	leads       func() bool
-	onAnnounced func(tasks []string) // called with tasks that waited for their announcement
+	onAnnounced func(tasks []string, deploys map[string]uint32) // those that waited for their announcement
 	log         *slog.Logger
 	stats       *Stats
 	client      *zookeeper.Client
@@ -131,7 +131,7 @@ func (e *ensemble) claim(path, job string, s share) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	target := e.getSet(path)
-	if prev, ok := target.jobs[job]; ok && prev.created == s.created && sameMembers(prev.members, s.members) {
+	if prev, ok := target.jobs[job]; ok && prev.equal(s) {
 		return
 	}
 	target.jobs[job] = s
@@ -234,8 +234,8 @@ func (e *ensemble) markWritten(s *set) {
 		e.stats.observeLatency(time.Since(s.changedAt))
 		s.changedAt = time.Time{}
 	}
-	if tasks := s.waitingTasks(); len(tasks) > 0 && !s.dirty {
-		e.onAnnounced(tasks)
+	if tasks, deploys := s.waitingTasks(), s.waitingDeploys(); len(tasks)+len(deploys) > 0 && !s.dirty {
+		e.onAnnounced(tasks, deploys)
 	}
 	if len(s.jobs) == 0 && !s.dirty {
 		delete(e.sets, s.path)

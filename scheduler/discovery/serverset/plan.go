@@ -23,6 +23,7 @@ type View interface {
 type claim struct {
 	loc     location
 	members []member // sorted by instance and task
+	waiting uint32   // a change in place that waits until the members are written; 0 if there is none
 }
 
 // planner determines what to announce for each job.
@@ -41,6 +42,9 @@ type announceSpec struct {
 	primary string
 	wait    bool // instances become ready only once they are announced
 }
+
+// isUsable reports whether instances are announced, and can be. a may be nil.
+func (a *announceSpec) isUsable() bool { return a != nil && a.enabled && a.err == nil }
 
 // maxSpecs bounds the cache. When it is full, it is cleared.
 const maxSpecs = 20_000
@@ -76,7 +80,8 @@ type jobPlan struct {
 }
 
 // plan returns the announcements of a job. before has the previous ones. While a deploy moves a job to another
-// location, tasks of the old spec stay at the old one, so that a rollback finds them there.
+// location, tasks of the old spec stay at the old one, so that a rollback finds them there. While a change
+// in place waits for its announcement, ready tasks are at both locations.
 func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	r := v.Job(name)
 	if r == nil {
@@ -92,19 +97,17 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	if !cur.enabled && (prev == nil || !prev.enabled) && len(before) == 0 {
 		return j // the common case: keep it fast
 	}
-	if cur.enabled && cur.err == nil {
+	isWaiting := cur.wait && current.IsInPlace() && r.Deploy != r.Stable
+	if cur.isUsable() {
 		j.claims = []claim{{loc: cur.loc}} // the set exists even without instances
-	}
-	known := knownMembers{before: before}
-	tasks, more := v.Reachable(r)
-	j.watchTasks = more && cur.wait
-	for _, t := range tasks {
-		own := v.Deploy(name, t.Deploy)
-		a := p.spec(effectiveDeploy(own, stable, current))
-		if a == nil || !a.enabled || a.err != nil || len(t.Ports) == 0 || t.Proven && !a.wait {
-			continue
+		if isWaiting {
+			j.claims[0].waiting = r.Deploy
 		}
-		j.watchTasks = j.watchTasks || t.Proven // it may fail its readiness check without an event
+	}
+	isMoving := isWaiting && prev.isUsable() && stable.TaskGeneration() == current.TaskGeneration() &&
+		(!cur.isUsable() || cur.loc != prev.loc)
+	known := knownMembers{before: before}
+	add := func(t *record.Task, own *record.Deploy, a *announceSpec) {
 		m, ok := known.find(t, a)
 		if !ok {
 			ports := a.ports
@@ -116,6 +119,23 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		}
 		c := claimOf(&j.claims, a.loc)
 		c.members = append(c.members, m)
+	}
+	tasks, more := v.Reachable(r)
+	j.watchTasks = more && cur.wait
+	for _, t := range tasks {
+		if len(t.Ports) == 0 {
+			continue
+		}
+		own := v.Deploy(name, t.Deploy)
+		effective := effectiveDeploy(own, stable, current)
+		a := p.spec(effective)
+		if isMoving && effective == current && !t.Proven {
+			add(t, own, prev)
+		}
+		if a.isUsable() && (!t.Proven || a.wait) {
+			j.watchTasks = j.watchTasks || t.Proven // it may fail its readiness check without an event
+			add(t, own, a)
+		}
 	}
 	return j
 }
@@ -174,7 +194,7 @@ func claimOf(claims *[]claim, loc location) *claim {
 // sameClaims reports whether a job's announcements are unchanged.
 func sameClaims(a, b []claim) bool {
 	return slices.EqualFunc(a, b, func(a, b claim) bool {
-		return a.loc == b.loc && sameMembers(a.members, b.members)
+		return a.loc == b.loc && a.waiting == b.waiting && sameMembers(a.members, b.members)
 	})
 }
 

@@ -131,7 +131,7 @@ func (rc *reconciler) updateClaims(name string, before []claim) {
 	}
 	for _, c := range cur.claims {
 		if e := rc.ensembles[c.loc.servers]; e != nil {
-			e.claim(c.loc.path, name, share{cur.created, c.members})
+			e.claim(c.loc.path, name, share{cur.created, c.members, c.waiting})
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (rc *reconciler) startEnsemble(ctx context.Context, servers string) {
 	for name, j := range rc.jobs {
 		for _, c := range j.claims {
 			if c.loc.servers == servers {
-				rc.ensembles[servers].claim(c.loc.path, name, share{j.created, c.members})
+				rc.ensembles[servers].claim(c.loc.path, name, share{j.created, c.members, c.waiting})
 			}
 		}
 	}

@@ -37,6 +37,11 @@ type set struct {
 type share struct {
 	created int64 // creation time of the job
 	members []member
+	waiting uint32 // see claim
+}
+
+func (s share) equal(other share) bool {
+	return s.created == other.created && s.waiting == other.waiting && sameMembers(s.members, other.members)
 }
 
 // updateOwner determines the team that owns the set. A team keeps a set for as long as it has jobs there; then
@@ -192,4 +197,15 @@ func (s *set) waitingTasks() (tasks []string) {
 		}
 	}
 	return tasks
+}
+
+// waitingDeploys returns the deploys that go on because their members are now announced, by job.
+func (s *set) waitingDeploys() map[string]uint32 {
+	deploys := map[string]uint32{}
+	for job, share := range s.jobs {
+		if share.waiting != 0 && teamOf(job) == s.team {
+			deploys[job] = share.waiting
+		}
+	}
+	return deploys
 }

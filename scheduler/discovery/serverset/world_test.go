@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery/serverset"
@@ -121,9 +122,13 @@ func (c *cluster) deploy(job string, announce *api.Announce, sameTasks bool) uin
 		n = r.Deploy + 1
 		d := &record.Deploy{Job: job, Number: n, Spec: spec, Digest: api.Digest(spec)}
 		if sameTasks {
+			d.Kind = record.DeployKind_DEPLOY_KIND_IN_PLACE
 			d.Generation = c.deploys[job][len(c.deploys[job])-1].TaskGeneration()
 		}
 		r.Deploy, r.LastDeploy, r.Stable = n, n, n
+		if waits := announce != nil && announce.Wait; sameTasks && waits {
+			r.Stable = c.jobs[job].Stable // until it is announced
+		}
 		c.jobs[job] = r
 		c.deploys[job] = append(c.deploys[job], d)
 	}, job)
@@ -221,9 +226,16 @@ func (c *changes) Next(ctx context.Context) ([]string, bool, error) {
 func (c *changes) SetWatched(string, bool) {}
 
 // Announced makes tasks ready, like core.
-func (l *leader) Announced(_ context.Context, tasks []string) error {
+func (l *leader) Announced(_ context.Context, tasks []string, deploys map[string]uint32) error {
 	var jobs []string
 	l.change(func() {
+		for job, number := range deploys {
+			if r := proto.CloneOf(l.jobs[job]); r.GetDeploy() == number {
+				r.Stable = number
+				l.jobs[job] = r
+				jobs = append(jobs, job)
+			}
+		}
 		for job, all := range l.tasks {
 			for i, t := range all {
 				if t.Proven && slices.Contains(tasks, t.Id) {

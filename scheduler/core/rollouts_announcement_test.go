@@ -1,0 +1,56 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func announcedAt(path, wait string) string {
+	return `"ports":["http"],"update":{"deadline":"2m"},"announce":{"serverset":"` + path + `","wait":` + wait + `}`
+}
+
+// movingService returns a cluster in which a service has been moving to another ServerSet for a while.
+func movingService(t *testing.T, wait string) *routedCluster {
+	c := newRoutedCluster(t)
+	c.deployFields(announcedAt("/old", "false"))
+	c.deployFields(announcedAt("/new", wait))
+	require.True(t, c.latestOf(frontend).IsInPlace())
+	return c
+}
+
+func (c *routedCluster) announceDeploy(number uint32) {
+	c.waiting = append(c.waiting, Announced{Deploys: map[string]uint32{frontend: number, "web/prod/removed": 1}})
+	c.run(10)
+}
+
+func TestAnnouncement_IsAwaitedByAChangeInPlace(t *testing.T) {
+	c := movingService(t, "true")
+	c.failOver()
+	c.announceDeploy(1)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+	require.Contains(t, c.jobRecord(frontend).StopWait, "ServerSet has yet to get")
+
+	c.announceDeploy(2)
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+	require.Empty(t, c.jobRecord(frontend).StopWait)
+
+	c.submit(c.service(frontend, 1, announcedAt("/new", "true"), `"owners":["ann"]`))
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State, "the settings are the same")
+}
+
+func TestAnnouncement_FailsAChangeInPlaceAtTheDeadline(t *testing.T) {
+	c := movingService(t, "true")
+	c.deployFields(announcedAt("/new", "true"), `"owners":["ann"]`)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State, "it has inherited the move")
+
+	c.run(150)
+	d := c.latestOf(frontend)
+	require.Equal(t, deployRolledBack, d.State)
+	require.Contains(t, d.Reason, "not announced with the new settings within 2m")
+	require.EqualValues(t, 1, c.jobRecord(frontend).Deploy)
+}
+
+func TestAnnouncement_IsNotAwaitedByDefault(t *testing.T) {
+	require.Equal(t, deploySucceeded, movingService(t, "false").latestOf(frontend).State)
+}
