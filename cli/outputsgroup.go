@@ -66,10 +66,12 @@ func (a *app) groupOutputs(ctx context.Context, c *client.Client, job, group str
 		if run.Task == "" {
 			continue
 		}
-		requests.Go(func() (err error) {
-			if results[i].Task, err = finder.lastEnded(ctx, &run); err != nil {
+		requests.Go(func() error {
+			task, err := finder.lastEnded(ctx, &run)
+			if err != nil {
 				return fmt.Errorf("run %s: %w", run.ID, err)
 			}
+			results[i].Task = task
 			return results[i].fetch(ctx, c)
 		})
 	}
