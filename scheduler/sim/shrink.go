@@ -7,8 +7,8 @@ import (
 )
 
 // Shrink searches for the shortest script that violates the same invariant as f. It reduces the number of agents, and
-// omits steps: first all of one kind, then half of them, and one at a time. Last, it omits features. When the
-// timeout expires, it returns the best script so far.
+// omits steps: first all of one kind, then half of them, and one at a time. Last, it omits features. It repeats that
+// until nothing helps. When the timeout expires, it returns the best script so far.
 func Shrink(f *Failure, timeout time.Duration) (Script, *Failure) {
 	s := &shrinker{invariant: invariantOf(f.Message), best: f, deadline: time.Now().Add(timeout)}
 	s.script = Script{
@@ -21,30 +21,12 @@ func Shrink(f *Failure, timeout time.Duration) (Script, *Failure) {
 	if !s.try(s.script) {
 		return s.script, f // it does not fail as a script
 	}
-	for _, agents := range []int{1, 2, 3, 5, 10} {
-		smaller := s.script
-		smaller.Agents = agents
-		if agents < s.script.Agents && s.try(smaller) {
-			break
-		}
-	}
-	for _, a := range actions {
-		reduced := s.script
-		reduced.Steps = slices.DeleteFunc(slices.Clone(reduced.Steps), func(c Choice) bool {
-			return c.Action == a.name
-		})
-		s.try(reduced)
-	}
-	for before := -1; before != len(s.script.Steps); {
-		before = len(s.script.Steps)
-		for chunk := max(1, before/2); chunk > 0; chunk /= 2 {
-			s.drop(chunk)
-		}
-	}
-	for _, feature := range f.Options.Features {
-		reduced := s.script
-		reduced.Features = slices.DeleteFunc(slices.Clone(reduced.Features), func(o Feature) bool { return o == feature })
-		s.try(reduced)
+	// Fewer agents or features may make further steps unnecessary, and the other way round.
+	for before := -1; before != s.size(); {
+		before = s.size()
+		s.dropAgents()
+		s.dropSteps()
+		s.dropFeatures()
 	}
 	return s.script, s.best
 }
@@ -54,6 +36,44 @@ type shrinker struct {
 	script    Script // the shortest that fails
 	best      *Failure
 	deadline  time.Time
+}
+
+func (s *shrinker) size() int { return s.script.Agents + len(s.script.Steps) + len(s.script.Features) }
+
+func (s *shrinker) dropAgents() {
+	for _, agents := range []int{1, 2, 3, 5, 10} {
+		smaller := s.script
+		smaller.Agents = agents
+		if agents < s.script.Agents && s.try(smaller) {
+			return
+		}
+	}
+}
+
+func (s *shrinker) dropSteps() {
+	for _, a := range actions {
+		reduced := s.script
+		reduced.Steps = slices.DeleteFunc(slices.Clone(reduced.Steps), func(c Choice) bool {
+			return c.Action == a.name
+		})
+		if len(reduced.Steps) < len(s.script.Steps) {
+			s.try(reduced)
+		}
+	}
+	for before := -1; before != len(s.script.Steps); {
+		before = len(s.script.Steps)
+		for chunk := max(1, before/2); chunk > 0; chunk /= 2 {
+			s.drop(chunk)
+		}
+	}
+}
+
+func (s *shrinker) dropFeatures() {
+	for _, feature := range s.script.Features {
+		reduced := s.script
+		reduced.Features = slices.DeleteFunc(slices.Clone(reduced.Features), func(o Feature) bool { return o == feature })
+		s.try(reduced)
+	}
 }
 
 // drop omits chunk steps at a time, from the end to the beginning. That quickly removes the steps after the failure,

@@ -160,14 +160,23 @@ func readScript(t *testing.T, file string) Script {
 	return script
 }
 
-// TestShrink checks that a shrunk failure violates the same invariant, and is short.
+// TestShrink checks that a shrunk failure violates the same invariant, is short, and needs each of its steps.
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	f := mutantCase{MutantReuseIDs, 1, leaderFaults, ""}.firstFailure()
 	require.NotNil(t, f)
 	script, last := Shrink(f, time.Hour) // it ends by itself
 	require.Equal(t, invariantOf(f.Message), invariantOf(last.Message))
-	require.Less(t, len(script.Steps), 60)
+	require.Less(t, len(script.Steps), len(f.Chosen)/4)
+	for i, step := range script.Steps {
+		shorter := script
+		shorter.Steps = slices.Delete(slices.Clone(script.Steps), i, i+1)
+		var again *Failure
+		if errors.As(Run(shorter.Options()), &again) {
+			require.NotEqual(t, invariantOf(f.Message), invariantOf(again.Message), "%v is not needed", step)
+		}
+	}
+	t.Logf("%d of %d steps are left", len(script.Steps), len(f.Chosen))
 	text := script.Text(last.Message, last.Remarks)
 	second, err := ParseScript(text)
 	require.NoError(t, err)
