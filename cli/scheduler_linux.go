@@ -43,7 +43,9 @@ func runSchedulerCommand(a *app) *cobra.Command {
 			if newFramework {
 				o.Abandon = func(x restore.Abandoned) error { return confirmAbandon(a, s.Cluster, x, yes) }
 			}
-			defer daemon.TuneGC(o.Log)()
+			onStandby, stopTuning := daemon.TuneGC(o.Log)
+			defer stopTuning()
+			o.OnStandby = onStandby
 			return explainRemoved(daemon.Run(cmd.Context(), o))
 		},
 	}

@@ -61,6 +61,8 @@ type Options struct {
 	// Ready, if not nil, is called once this scheduler leads, or has read the journal and stands by for a
 	// leader.
 	Ready func()
+	// OnStandby, if not nil, is called when this scheduler becomes a standby or stops being one; see TuneGC.
+	OnStandby func(isStandby bool)
 	// NewCluster creates a cluster if journal.url names a path in ZooKeeper without one. Otherwise such a
 	// path is an error.
 	NewCluster bool
@@ -324,6 +326,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		Balance:        p.balancers.Change,
 		Preflight:      p.preflights.enqueue,
 		BeforeStepDown: p.saveBeforeStepDown,
+		OnStandby:      p.OnStandby,
 		Connect:        func(deliver engine.Deliver) engine.Driver { return p.connect(executors, deliver) },
 		Elected: core.Elected{
 			Scheduler: fmt.Sprintf("%s/%d", host, os.Getpid()), Address: p.url, Version: build.Version,

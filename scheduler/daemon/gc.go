@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -29,6 +31,9 @@ const (
 	// GOMEMLIMIT always leaves room for this much garbage, or for 1/minGarbageDivisor of the live heap. With less, the
 	// collector would run continuously, and a leader that barely responds is worse than one that is killed.
 	minGarbage, minGarbageDivisor = 32 << 20, 16
+	// A standby collects earlier than a leader, by 1/takeoverDivisor of the live heap. A takeover allocates less than
+	// that, so it does not set off a collection, which takes seconds with a million tasks.
+	takeoverDivisor = 3
 
 	gcTuneInterval = 500 * time.Millisecond
 )
@@ -51,7 +56,7 @@ type gcSettings struct {
 func gcSettingsFor(available uint64, u memoryUsage) gcSettings {
 	margin := minMargin + available/marginDivisor
 	reserved := margin + u.offHeap
-	needed := reserved + u.overhead + u.live + max(u.live/garbageDivisor, minGarbage)
+	needed := reserved + u.overhead + u.live + neededGarbage(u)
 	least := reserved + u.overhead + u.live + max(u.live/minGarbageDivisor, minGarbage)
 	lacking := needed - min(needed, available)
 	total := max(available+min(lacking, margin/2), least)
@@ -59,18 +64,31 @@ func gcSettingsFor(available uint64, u memoryUsage) gcSettings {
 	return gcSettings{percent: int(percent), limit: total - reserved, lacking: lacking}
 }
 
+// forStandby returns the settings that keep room for a takeover, as far as there is spare memory.
+func (s gcSettings) forStandby(u memoryUsage) gcSettings {
+	needed := u.overhead + u.live + neededGarbage(u)
+	spare := s.limit - min(needed, s.limit)
+	s.limit -= min(spare, u.live/takeoverDivisor)
+	s.percent -= 100 / takeoverDivisor
+	return s
+}
+
+// neededGarbage returns the room for garbage without which a scheduler lacks memory.
+func neededGarbage(u memoryUsage) uint64 { return max(u.live/garbageDivisor, minGarbage) }
+
 // TuneGC keeps GOGC and GOMEMLIMIT in line with the available memory and the live heap until stop is called, unless the
-// operator has set either. They apply to the whole process, so Run leaves this to its caller.
-func TuneGC(log *slog.Logger) (stop func()) {
+// operator has set either. They apply to the whole process, so Run leaves this to its caller. onStandby is for
+// Options.OnStandby, and may be nil.
+func TuneGC(log *slog.Logger) (onStandby func(bool), stop func()) {
 	if percent, limit := os.Getenv("GOGC"), os.Getenv("GOMEMLIMIT"); percent != "" || limit != "" {
 		log.Info("the environment configures the garbage collector", "GOGC", percent, "GOMEMLIMIT", limit)
-		return func() {}
+		return nil, func() {}
 	}
 	_, cgroup, _ := memcg.Current() // without one, only the machine limits the memory
 	machine, err := readKiB("/proc/meminfo", "MemTotal:")
 	if err != nil {
 		log.Warn("cannot find out how much memory there is; set GOMEMLIMIT", "error", err)
-		return func() {}
+		return nil, func() {}
 	}
 	tuner := gcTuner{log: log}
 	tuner.adjust(availableMemory(cgroup, machine))
@@ -82,7 +100,11 @@ func TuneGC(log *slog.Logger) (stop func()) {
 			tuner.adjust(availableMemory(cgroup, machine))
 		}
 	}()
-	return func() { cancel(); <-done }
+	onStandby = func(isStandby bool) {
+		tuner.isStandby.Store(isStandby)
+		tuner.adjust(availableMemory(cgroup, machine))
+	}
+	return onStandby, func() { cancel(); <-done }
 }
 
 // availableMemory returns how many bytes the process may use, and what limits them. It leaves a quarter of a machine to
@@ -112,6 +134,9 @@ func readKiB(path, label string) (bytes uint64, err error) {
 // gcTuner applies settings, and logs what an operator should know of them.
 type gcTuner struct {
 	log       *slog.Logger
+	isStandby atomic.Bool
+
+	mu        sync.Mutex
 	available uint64    // as last logged
 	warnedAt  time.Time // about the lack of memory
 }
@@ -119,7 +144,13 @@ type gcTuner struct {
 const memoryWarningInterval = 10 * time.Minute
 
 func (t *gcTuner) adjust(available uint64, source string) {
-	s := gcSettingsFor(available, readMemoryUsage())
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	usage := readMemoryUsage()
+	s := gcSettingsFor(available, usage)
+	if t.isStandby.Load() {
+		s = s.forStandby(usage)
+	}
 	debug.SetGCPercent(s.percent)
 	debug.SetMemoryLimit(int64(s.limit))
 	if available != t.available {

@@ -34,6 +34,36 @@ func TestGCSettings(t *testing.T) {
 	}
 }
 
+func TestGCSettings_OfAStandby(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		live uint64
+		want gcSettings
+	}{
+		"a small state":       {60, gcSettings{percent: 367, limit: 2724 * mib}},
+		"a million tasks":     {1620, gcSettings{percent: 67, limit: 2204 * mib}},
+		"little spare memory": {2200, gcSettings{percent: 67, limit: 2575 * mib}},
+		"no spare memory":     {2400, gcSettings{percent: 67, limit: 2800 * mib, lacking: 56 * mib}},
+	} {
+		usage := memoryUsage{live: c.live * mib, overhead: 100 * mib, offHeap: 200 * mib}
+		require.Equal(t, c.want, gcSettingsFor(3072*mib, usage).forStandby(usage), name)
+	}
+}
+
+func TestTuneGC_FollowsTheRoleAtOnce(t *testing.T) {
+	restoreGC(t)
+	t.Setenv("GOGC", "")
+	t.Setenv("GOMEMLIMIT", "")
+	onStandby, stop := TuneGC(slog.New(slog.DiscardHandler))
+	stop()
+	percentAs := func(isStandby bool) int {
+		onStandby(isStandby)
+		return debug.SetGCPercent(100)
+	}
+	runtime.GC()
+	require.Less(t, percentAs(true), percentAs(false))
+}
+
 func TestAvailableMemory(t *testing.T) {
 	t.Parallel()
 	cgroup := t.TempDir()
@@ -84,7 +114,8 @@ func TestTuneGC_LeavesTheOperatorsSettings(t *testing.T) {
 		t.Setenv("GOGC", c.percent)
 		t.Setenv("GOMEMLIMIT", c.limit)
 		debug.SetMemoryLimit(untouched)
-		TuneGC(slog.New(slog.DiscardHandler))()
+		_, stop := TuneGC(slog.New(slog.DiscardHandler))
+		stop()
 		require.Equal(t, c.percent+c.limit != "", debug.SetMemoryLimit(-1) == untouched, c)
 	}
 }

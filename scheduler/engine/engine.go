@@ -74,6 +74,9 @@ type Options struct {
 	// BeforeStepDown, if not nil, is called before this scheduler steps down, while it can still write, so that it can
 	// save pending state.
 	BeforeStepDown func(ctx context.Context)
+	// OnStandby, if not nil, is called with true when this scheduler begins to follow the journal, and with false when
+	// it stops: after an election, that is before it loads a core.
+	OnStandby func(isStandby bool)
 	// MaxEvents is the number of events retained for followers; 0 means 100,000.
 	MaxEvents int
 	// Now is the wall clock; time.Now when nil.

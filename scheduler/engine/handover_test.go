@@ -105,3 +105,24 @@ func TestStalled_ReportsReasonAndLimitsLogs(t *testing.T) {
 		w.do(runs("etl/prod/load", 1))
 	})
 }
+
+func TestOnStandby_ReportsEachChangeOfRole(t *testing.T) {
+	inBubbles(t, 1, func(s *schedulerGroup) {
+		roles := make(chan bool, 2)
+		b := s.add("b", func(o *engine.Options) {
+			o.OnStandby = func(isStandby bool) {
+				select {
+				case roles <- isStandby:
+				default:
+				}
+			}
+		})
+		s.quiesce()
+		require.Len(s, roles, 1)
+
+		require.NoError(s, s.a().engine.StepDown(s.Context()))
+		s.quiesce()
+		s.requireLeader(b)
+		require.Equal(s, []bool{true, false}, []bool{<-roles, <-roles})
+	})
+}

@@ -54,6 +54,10 @@ func (e *Engine) standBy(ctx context.Context) (lease.Term, error) {
 	if !ok {
 		return e.acquire(ctx)
 	}
+	if notify := e.opts.OnStandby; notify != nil {
+		notify(true)
+		defer notify(false)
+	}
 	var term lease.Term
 	group, groupCtx := errgroup.WithContext(ctx)
 	followCtx, stop := context.WithCancel(groupCtx)
