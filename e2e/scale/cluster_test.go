@@ -90,6 +90,10 @@ func newCluster(t testing.TB, perigee string, agents int, inZooKeeper bool) *clu
 // the CPU first.
 const schedulerNiceness, mesosNiceness = "8", "13"
 
+// formerLeaderNiceness lets a former leader go last. It discards its core and prepares for the next takeover, which
+// with a million tasks would take both cores from its successor and from Mesos for seconds.
+const formerLeaderNiceness = 19
+
 func (c *cluster) start(name, niceness string, command ...string) *program.Process {
 	c.Helper()
 	p, err := program.Start(c.dir, name, "nice", append([]string{"-n", niceness}, command...)...)

@@ -192,6 +192,7 @@ func (s *scheduler) handOver(next *scheduler) (accepted, subscribed, launched ti
 	start := time.Now()
 	_, err := s.api.StepDown(s.Context())
 	require.NoError(s, err)
+	s.renice(formerLeaderNiceness)
 	written, err := next.api.StartRuns(s.Context(), probeJob, make([]api.NewRun, 1), client.WriteOptions{})
 	require.NoError(s, err)
 	accepted = time.Since(start)

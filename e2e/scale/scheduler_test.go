@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -79,6 +80,18 @@ func (s *scheduler) metrics() map[string]float64 {
 		}
 	}
 	return values
+}
+
+// renice sets the niceness of all threads.
+func (s *scheduler) renice(niceness int) {
+	s.Helper()
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", s.process.Cmd.Process.Pid))
+	require.NoError(s, err)
+	for _, thread := range threads {
+		id, err := strconv.Atoi(thread.Name())
+		require.NoError(s, err)
+		require.NoError(s, syscall.Setpriority(syscall.PRIO_PROCESS, id, niceness))
+	}
 }
 
 // peakMiB returns the most memory that was ever resident.
