@@ -29,6 +29,18 @@ func (j *job) awaitsAnnouncement(rec *record.Rollout) bool {
 	return differsFrom(d.rec.From) || differsFrom(rec.Back)
 }
 
+// releaseUnannounced makes the tasks ready that wait for an announcement which the job's new settings do not ask for.
+// Nothing would report one.
+func (s *state) releaseUnannounced(j *job) {
+	for _, slot := range j.slots {
+		for _, t := range slot.live {
+			if t.rec.Proven && !awaitsRoute(t) {
+				s.timers.add(timer{at: s.now + 1, kind: timerReady, task: t})
+			}
+		}
+	}
+}
+
 // handleAnnouncedDeploys records which deploys have their ServerSets. deploys has their numbers, by job.
 func (ro *rollouts) handleAnnouncedDeploys(deploys map[string]uint32) {
 	for _, key := range slices.Sorted(maps.Keys(deploys)) {

@@ -54,3 +54,31 @@ func TestAnnouncement_FailsAChangeInPlaceAtTheDeadline(t *testing.T) {
 func TestAnnouncement_IsNotAwaitedByDefault(t *testing.T) {
 	require.Equal(t, deploySucceeded, movingService(t, "false").latestOf(frontend).State)
 }
+
+func TestAnnouncement_IsNoLongerAwaitedByATaskOnceTheJobStopsWaiting(t *testing.T) {
+	for name, op := range map[string]func(*routedCluster) Op{
+		"rolled back": func(*routedCluster) Op { return RollBack{Job: frontend} },
+		"replaced":    func(c *routedCluster) Op { return c.service(frontend, 1, announcedAt("/new", "false")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := movingService(t, "true")
+			c.crash(c.ready(frontend)[0])
+			require.Empty(t, c.ready(frontend))
+
+			c.must(op(c))
+			c.run(1)
+			require.Len(t, c.ready(frontend), 1)
+		})
+	}
+}
+
+func TestAnnouncement_IsNoLongerAwaitedByATaskAfterAChangeInPlace(t *testing.T) {
+	c := movingService(t, "true")
+	c.announceDeploy(2)
+	c.crash(c.ready(frontend)[0])
+	require.Empty(t, c.ready(frontend))
+
+	c.must(c.service(frontend, 1, announcedAt("/new", "false")))
+	c.run(1)
+	require.Len(t, c.ready(frontend), 1)
+}

@@ -80,6 +80,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	}
 	ro.setPhase(r, phaseRollingBack)
 	ro.setDeployState(j, d, deployRollingBack, cause)
+	ro.releaseUnannounced(j)
 	if j.rec.Paused {
 		ro.endPausedRollback(r)
 	} else if r.hasReplacedNothing() {
