@@ -87,7 +87,7 @@ func awaitsRoute(t *task) bool {
 	if !serves(t) {
 		return false
 	}
-	announce := routingOf(t).Announce
+	announce := announceOf(t)
 	return balancerOf(t) != nil && t.upstream != upstreamAdded || announce != nil && announce.Wait && !t.announced
 }
 

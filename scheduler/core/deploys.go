@@ -281,6 +281,7 @@ func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	default:
 		ds.rollouts.beginRollout(j, d, rec)
 	}
+	ds.releaseUnannounced(j)
 	ds.runs.moveRuns(j)
 	ds.offers.dismissOthers(j, d)
 	ds.retention.pruneDeploys(j)

@@ -82,3 +82,26 @@ func TestAnnouncement_IsNoLongerAwaitedByATaskAfterAChangeInPlace(t *testing.T) 
 	c.run(1)
 	require.Len(t, c.ready(frontend), 1)
 }
+
+// Tasks of the stable version are then announced with the stable settings, so nothing would report them.
+func TestAnnouncement_OfAMoveIsNotAwaitedOnceNewTasksSupersedeIt(t *testing.T) {
+	const two = `"instances":2`
+	const canary = `"ports":["http"],"update":{"strategy":"canary","steps":[{"instances":1,"manual":true}]}`
+	for name, crashesFirst := range map[string]bool{"crash before": true, "crash after": false} {
+		t.Run(name, func(t *testing.T) {
+			c := newRoutedCluster(t)
+			c.deployFields(two, announcedAt("/old", "false"))
+			c.deployFields(two, announcedAt("/new", "true"))
+			if crashesFirst {
+				c.crash(c.ready(frontend)[1])
+			}
+			c.must(c.service(frontend, 0.5, two, canary))
+			c.run(20)
+			if !crashesFirst {
+				c.crash(c.ready(frontend)[1])
+			}
+			require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+			require.Len(t, c.ready(frontend), 2)
+		})
+	}
+}

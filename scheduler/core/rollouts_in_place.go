@@ -17,7 +17,6 @@ func isInPlaceChange(d *deploy, u *admit.Unit) bool {
 // deployInPlace ends a deploy that replaces no task, unless it has instances or routes to wait for.
 func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 	const reason = "changed in place: no task is replaced"
-	ds.releaseUnannounced(j)
 	tally := ds.tallyInstances(j, rec.Resumed)
 	switch {
 	case j.awaitsBalancerSettings(rec.Back), j.awaitsAnnouncement(rec):
