@@ -150,3 +150,15 @@ func TestMoveThatWaits_KeepsTheOldSetUntilTheNewOneIsWritten(t *testing.T) {
 	require.Eventually(t, func() bool { return c.Job(web).Stable == otherPort }, timeout, time.Millisecond,
 		"a change that needs no write is reported too")
 }
+
+func TestMoveBelowTheOldPath(t *testing.T) {
+	t.Parallel()
+	o, r, chroot := options(t)
+	c := newCluster(t)
+	at := c.start(web, c.deploy(web, &api.Announce{ServerSet: "/shop"}, false), 0)
+	c.lead(1, o)
+	awaitMembers(t, r, chroot+"/shop", at...)
+
+	c.deploy(web, &api.Announce{ServerSet: "/shop/http"}, true)
+	awaitMembers(t, r, chroot+"/shop/http", at...)
+}

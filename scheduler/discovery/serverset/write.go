@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/go-zookeeper/zk"
 	"golang.org/x/sync/errgroup"
@@ -99,7 +100,7 @@ func (c *connection) writeTxn(batch []*set) (rest []*set, err error) {
 	for _, s := range batch {
 		changes := s.changes(c.registry)
 		n := bytesOf(changes)
-		if len(ends) > 0 && bytes+n > target {
+		if len(ends) > 0 && bytes+n > target || removesParent(batch[:len(ends)], s) {
 			break
 		}
 		txn = append(txn, changes...)
@@ -129,6 +130,14 @@ func (c *connection) writeTxn(batch []*set) (rest []*set, err error) {
 		return nil, errIdle
 	}
 	return rest, nil
+}
+
+// removesParent reports whether one of some sets is being removed from a path above s. A transaction with both would
+// fail however often it is repeated. The caller holds mu.
+func removesParent(sets []*set, s *set) bool {
+	return slices.ContainsFunc(sets, func(other *set) bool {
+		return len(other.jobs) == 0 && isWithin(s.path, other.path)
+	})
 }
 
 // finish records the result for the sets of a transaction, and returns the paths of removed sets.
