@@ -105,6 +105,7 @@ func (w *world) commit(writes []core.Write, events []*record.Event) {
 	w.observe(writes)
 	if w.isAnnounced {
 		w.announce()
+		w.announceChanges(writes)
 	}
 	if w.batch != nil {
 		w.batch.observe(writes, events)
@@ -215,6 +216,16 @@ func (w *world) announce() {
 		if t.Proven && t.announced != t.Task {
 			t.announced = t.Task
 			w.send(core.Announced{Tasks: []string{t.Id}})
+		}
+	}
+}
+
+// announceChanges confirms the settings of a change in place, which may wait for its ServerSet.
+func (w *world) announceChanges(writes []core.Write) {
+	for _, write := range writes {
+		r, ok := write.Record.(*record.Rollout)
+		if ok && !r.Announced && w.journal[record.DeployKey(r.Job, r.Deploy)].(*record.Deploy).IsInPlace() {
+			w.send(core.Announced{Deploys: map[string]uint32{r.Job: r.Deploy}})
 		}
 	}
 }
