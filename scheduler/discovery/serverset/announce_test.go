@@ -162,3 +162,26 @@ func TestMoveBelowTheOldPath(t *testing.T) {
 	c.deploy(web, &api.Announce{ServerSet: "/shop/http"}, true)
 	awaitMembers(t, r, chroot+"/shop/http", at...)
 }
+
+func TestMoveThatWaits_ReplacesInstancesInTheOldSet(t *testing.T) {
+	t.Parallel()
+	o, r, chroot := options(t)
+	c := newCluster(t)
+	c.deploy("data/prod/other", &api.Announce{ServerSet: "/taken"}, false)
+	c.start(web, c.deploy(web, nil, false), 0)
+	c.lead(1, o)
+	move := c.deploy(web, &api.Announce{ServerSet: "/taken", Wait: true}, true)
+
+	c.change(func() {
+		replacement := c.task(web, move, 0)
+		replacement.Ready, replacement.Proven = false, true
+		c.tasks[web] = []*record.Task{replacement}
+	}, web)
+
+	require.Eventually(t, func() bool {
+		all, _ := c.Reachable(c.Job(web))
+		return all[0].Ready
+	}, timeout, time.Millisecond)
+	awaitMembers(t, r, chroot+"/"+web, readyAddresses(c, web)...)
+	require.NotEqual(t, move, c.Job(web).Stable, "the move still waits")
+}

@@ -81,7 +81,7 @@ type jobPlan struct {
 
 // plan returns the announcements of a job. before has the previous ones. While a deploy moves a job to another
 // location, tasks of the old spec stay at the old one, so that a rollback finds them there. While a change
-// in place waits for its announcement, ready tasks are at both locations.
+// in place waits for its announcement, tasks are at both locations, and either makes a new one ready.
 func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	r := v.Job(name)
 	if r == nil {
@@ -117,6 +117,7 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 			m = newMember(p.owner(a.loc.servers), t, ports, a.primary)
 			m.task, m.spec = t, a
 		}
+		j.watchTasks = j.watchTasks || t.Proven // it may fail its readiness check without an event
 		c := claimOf(&j.claims, a.loc)
 		c.members = append(c.members, m)
 	}
@@ -129,11 +130,10 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		own := v.Deploy(name, t.Deploy)
 		effective := effectiveDeploy(own, stable, current)
 		a := p.spec(effective)
-		if isMoving && effective == current && !t.Proven {
+		if isMoving && effective == current {
 			add(t, own, prev)
 		}
 		if a.isUsable() && (!t.Proven || a.wait) {
-			j.watchTasks = j.watchTasks || t.Proven // it may fail its readiness check without an event
 			add(t, own, a)
 		}
 	}
