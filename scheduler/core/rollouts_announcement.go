@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -22,11 +21,7 @@ func (j *job) awaitsAnnouncement(rec *record.Rollout) bool {
 	if settings == nil || !settings.Wait || !d.rec.IsInPlace() || j.rec.Paused || rec.Announced {
 		return false
 	}
-	differsFrom := func(number uint32) bool {
-		earlier := j.deploy(number)
-		return earlier != nil && !reflect.DeepEqual(earlier.class.spec.Announce, settings)
-	}
-	return differsFrom(d.rec.From) || differsFrom(rec.Back)
+	return j.changesSection(rec.Back, func(s *api.Spec) any { return s.Announce })
 }
 
 // announceOf returns the settings with which a task is announced; it has to agree with package serverset. A change in

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
@@ -24,11 +23,7 @@ func (j *job) awaitsBalancerSettings(back uint32) bool {
 	if settings == nil || !d.rec.IsInPlace() || j.rec.Paused {
 		return false
 	}
-	differsFrom := func(number uint32) bool {
-		earlier := j.deploy(number)
-		return earlier != nil && !reflect.DeepEqual(earlier.class.spec.Balancer, settings)
-	}
-	if !differsFrom(d.rec.From) && !differsFrom(back) {
+	if !j.changesSection(back, func(s *api.Spec) any { return s.Balancer }) {
 		return false
 	}
 	hasUpstreams := j.countReady(d.class.version(), int(j.rec.Instances)) > 0 // else no request is sent

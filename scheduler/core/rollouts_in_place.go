@@ -1,6 +1,8 @@
 package core
 
 import (
+	"reflect"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
@@ -12,6 +14,17 @@ import (
 func isInPlaceChange(d *deploy, u *admit.Unit) bool {
 	return u.Spec.Kind == api.KindService && steps.AllowsInPlace(d.rec) &&
 		equalExcept(*d.class.unit.Full, *u.Full, (*api.Spec).ClearInPlace)
+}
+
+// changesSection reports whether a section of the current spec differs from that of the deploy before it, or from that
+// of the stable deploy back.
+func (j *job) changesSection(back uint32, section func(*api.Spec) any) bool {
+	d := j.target()
+	differsFrom := func(number uint32) bool {
+		earlier := j.deploy(number)
+		return earlier != nil && !reflect.DeepEqual(section(earlier.class.spec), section(d.class.spec))
+	}
+	return differsFrom(d.rec.From) || differsFrom(back)
 }
 
 // deployInPlace ends a deploy that replaces no task, unless it has instances or routes to wait for.
