@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -46,6 +47,9 @@ func runSchedulerCommand(a *app) *cobra.Command {
 			onStandby, stopTuning := daemon.TuneGC(o.Log)
 			defer stopTuning()
 			o.OnStandby = onStandby
+			// In a rolling upgrade, a standby takes over as soon as it is ready. The garbage from loading the state
+			// would set off a collection just then.
+			o.OnPreloaded = runtime.GC
 			return explainRemoved(daemon.Run(cmd.Context(), o))
 		},
 	}

@@ -63,6 +63,8 @@ type Options struct {
 	Ready func()
 	// OnStandby, if not nil, is called when this scheduler becomes a standby or stops being one; see TuneGC.
 	OnStandby func(isStandby bool)
+	// OnPreloaded, if not nil, is called when a new standby has loaded the state, before it is ready.
+	OnPreloaded func()
 	// NewCluster creates a cluster if journal.url names a path in ZooKeeper without one. Otherwise such a
 	// path is an error.
 	NewCluster bool
@@ -327,6 +329,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		Preflight:      p.preflights.enqueue,
 		BeforeStepDown: p.saveBeforeStepDown,
 		OnStandby:      p.OnStandby,
+		OnPreloaded:    p.OnPreloaded,
 		Connect:        func(deliver engine.Deliver) engine.Driver { return p.connect(executors, deliver) },
 		Elected: core.Elected{
 			Scheduler: fmt.Sprintf("%s/%d", host, os.Getpid()), Address: p.url, Version: build.Version,

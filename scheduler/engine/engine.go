@@ -77,6 +77,9 @@ type Options struct {
 	// OnStandby, if not nil, is called with true when this scheduler begins to follow the journal, and with false when
 	// it stops: after an election, that is before it loads a core.
 	OnStandby func(isStandby bool)
+	// OnPreloaded, if not nil, is called when a new standby has read and preloaded the state. Until it returns, the
+	// standby is not ready, and does not stand for election.
+	OnPreloaded func()
 	// MaxEvents is the number of events retained for followers; 0 means 100,000.
 	MaxEvents int
 	// Now is the wall clock; time.Now when nil.

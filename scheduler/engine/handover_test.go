@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -124,5 +125,29 @@ func TestOnStandby_ReportsEachChangeOfRole(t *testing.T) {
 		s.quiesce()
 		s.requireLeader(b)
 		require.Equal(s, []bool{true, false}, []bool{<-roles, <-roles})
+	})
+}
+
+func TestOnPreloaded_IsCalledOnceBeforeAStandbyIsReady(t *testing.T) {
+	inBubbles(t, 1, func(s *schedulerGroup) {
+		var calls atomic.Int32
+		blocked, proceed := context.WithCancel(s.Context())
+		b := s.add("b", func(o *engine.Options) {
+			o.OnPreloaded = func() {
+				calls.Add(1)
+				<-blocked.Done()
+			}
+		})
+		defer proceed()
+		s.quiesce()
+		require.False(s, b.engine.View().Loaded)
+
+		proceed()
+		s.quiesce()
+		require.True(s, b.engine.View().Loaded)
+		require.NoError(s, s.a().engine.StepDown(s.Context()))
+		s.quiesce()
+		s.requireLeader(b)
+		require.EqualValues(s, 1, calls.Load())
 	})
 }

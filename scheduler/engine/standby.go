@@ -114,6 +114,9 @@ type reader struct {
 func (r *reader) Reached(index uint64) error {
 	if !r.e.View().Loaded { // a standby that reports itself as ready must be able to take over quickly
 		r.e.updatePreload(context.Background(), r.loading)
+		if notify := r.e.opts.OnPreloaded; notify != nil {
+			notify()
+		}
 	}
 	err := r.replica.Reached(index)
 	if err == nil {
