@@ -122,7 +122,7 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		c.members = append(c.members, m)
 	}
 	tasks, more := v.Reachable(r)
-	j.watchTasks = more && cur.wait
+	j.watchTasks = more && (cur.wait || prev != nil && prev.wait)
 	for _, t := range tasks {
 		if len(t.Ports) == 0 {
 			continue

@@ -35,3 +35,36 @@ func TestPlan_WatchesAMemberUntilItIsReady(t *testing.T) {
 		require.Equal(t, !isReady, plan.watchTasks)
 	}
 }
+
+// canary is the view of a job that deploys its second spec. Its only task is not reachable yet.
+type canary struct {
+	View
+	specs [2][]byte
+}
+
+func (v canary) Job(key string) *record.Job                   { return &record.Job{Key: key, Stable: 1, Deploy: 2} }
+func (v canary) Reachable(*record.Job) ([]*record.Task, bool) { return nil, true }
+
+func (v canary) Deploy(_ string, number uint32) *record.Deploy {
+	spec := v.specs[number-1]
+	return &record.Deploy{Number: number, Spec: spec, Digest: string(spec)}
+}
+
+// A task passes ready.after without an event, and may be one of the stable version.
+func TestPlan_WatchesStartingTasksIfEitherVersionWaits(t *testing.T) {
+	t.Parallel()
+	const job = "web/prod/shop"
+	specWith := func(wait bool) []byte {
+		spec, err := (&api.Spec{Job: job, Kind: api.KindService, Ports: []string{"http"},
+			Announce: &api.Announce{ServerSet: "zk://zk1/shop", Wait: wait}}).Canonical()
+		require.NoError(t, err)
+		return spec
+	}
+	p := &planner{locator: new(locator), specs: map[string]*announceSpec{}}
+	isWatched := func(stableWaits, currentWaits bool) bool {
+		return p.plan(canary{specs: [2][]byte{specWith(stableWaits), specWith(currentWaits)}}, job, nil).watchTasks
+	}
+	require.True(t, isWatched(true, false))
+	require.True(t, isWatched(false, true))
+	require.False(t, isWatched(false, false))
+}
