@@ -48,6 +48,7 @@ func (p *planner) addWarnings() {
 	p.checkDeadline()
 	p.checkRoutes()
 	p.checkDrain()
+	p.checkServerSet()
 	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
