@@ -91,10 +91,11 @@ func (s *state) job(key string) *record.Job  { return s.jobRecords[record.JobKey
 
 // hold returns the hold that is in effect on a machine, or nil.
 func (s *state) hold(host string) *record.Hold {
-	if h, ok := s.decoded[record.HoldKey(host)].(*record.Hold); ok && !h.Waits {
-		return h
+	h, _ := s.decoded[record.HoldKey(host)].(*record.Hold)
+	if h.GetWaits() {
+		return h.Suspended // a freeze lasts while the drain waits for its turn
 	}
-	return nil
+	return h
 }
 
 // wants reports whether an instance of a service should have a task.
