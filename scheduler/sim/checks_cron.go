@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -145,16 +146,35 @@ func (c *checks) checkInstantsRecorded() {
 	clear(c.crons.recorded)
 }
 
-// checkCronsAtRest checks that each cron has decided every instant that passed more than a minute ago, unless
-// it is paused or being removed.
+// maxSkipWait is how long a cron may wait to learn whether a run has ended, before it skips an instant for that run.
+const maxSkipWait = 5 * time.Minute
+
+// overdueInstant returns a job's next instant if that passed more than a minute ago. A job that is paused or being
+// removed has none.
+func (c *checks) overdueInstant(j *record.Job) (next time.Time, isOverdue bool) {
+	s := c.spec(j)
+	if s.schedule == nil || j.Paused || j.Removing {
+		return time.Time{}, false
+	}
+	next = s.schedule.Next(time.Unix(j.DecidedThrough, 0))
+	return next, !next.IsZero() && c.w.now.Sub(next) > time.Minute
+}
+
+// mayPostponeSkip reports whether a cron with an overdue instant may still be waiting for news of a run.
+func (c *checks) mayPostponeSkip(j *record.Job) bool {
+	next, isOverdue := c.overdueInstant(j)
+	if !isOverdue || c.w.now.Sub(maxTime(next, c.w.calmSince)) > maxSkipWait {
+		return false
+	}
+	return slices.ContainsFunc(c.w.journal.runs(), func(r *record.Run) bool {
+		return r.Job == j.Key && r.State == runActive
+	})
+}
+
+// checkCronsAtRest checks that no cron has an overdue instant.
 func (c *checks) checkCronsAtRest() {
 	for _, j := range c.w.journal.jobs() {
-		s := c.spec(j)
-		if s.schedule == nil {
-			continue
-		}
-		next := s.schedule.Next(time.Unix(j.DecidedThrough, 0))
-		if late := c.w.now.Sub(next); !next.IsZero() && late > time.Minute && !j.Paused && !j.Removing {
+		if next, isOverdue := c.overdueInstant(j); isOverdue {
 			c.fail("no cron instant is missed: %s has decided up to %v, and %v is past",
 				j.Key, time.Unix(j.DecidedThrough, 0).UTC(), next)
 		}

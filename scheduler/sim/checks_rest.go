@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -22,7 +23,7 @@ func (c *checks) isAtRest() bool {
 				return false
 			}
 		case *record.Job:
-			if isOneOff(m.Key) {
+			if isOneOff(m.Key) || c.mayPostponeSkip(m) {
 				return false
 			}
 		case *record.Deploy:
@@ -146,6 +147,8 @@ func (c *checks) instanceMismatch(j *record.Job) string {
 	// After a failed deploy or rollback, each instance stays on the deploy that it runs.
 	failed := c.w.journal.deploy(j.Key, j.Deploy).State != deploySucceeded ||
 		c.w.journal.deploy(j.Key, j.LastDeploy).State == deployFailed
+	// So does an instance whose failures update.failures has tolerated, if the deploy's result says so.
+	mayBeOld := failed || strings.Contains(c.w.journal.deploy(j.Key, j.Deploy).Reason, "it still runs deploy")
 	if diff := c.coverageMismatch(j); diff != "" {
 		return diff
 	}
@@ -157,7 +160,7 @@ func (c *checks) instanceMismatch(j *record.Job) string {
 		case list[0].State == taskPending && c.fits(list[0]):
 			return fmt.Sprintf("instance %d of %s is pending, and there is room for %s", i, j.Key, list[0].Id)
 		case !stuck &&
-			(list[0].State != taskRunning || !list[0].Ready || !failed &&
+			(list[0].State != taskRunning || !list[0].Ready || !mayBeOld &&
 				c.w.journal.generationOf(j.Key, list[0].Deploy) != c.w.journal.generationOf(j.Key, j.Deploy)):
 			return fmt.Sprintf("%s wants %d instances on deploy %d, and instance %d is %s on deploy %d, ready: %v",
 				j.Key, wanted, j.Deploy, i, describe(list[0]), list[0].Deploy, list[0].Ready)

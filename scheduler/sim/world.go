@@ -58,6 +58,7 @@ type world struct {
 	balancer        balancer
 	timers          timers
 	calm            bool // faults and new work have ended
+	calmSince       time.Time
 	chosen          []Choice
 	remarks         map[int]string
 	hits            map[string]int
@@ -348,7 +349,7 @@ func (w *world) moveTo(next time.Time) {
 // quiesce ends all faults, lets the system converge, and checks that the actual state equals the desired one.
 func (w *world) quiesce() {
 	w.reseed(-1)
-	w.calm = true
+	w.calm, w.calmSince = true, w.now
 	w.trace("-- calm: no more faults, no more work")
 	w.heal()
 	end, silence := w.now.Add(convergenceTimeout), w.now.Add(silenceTimeout)
