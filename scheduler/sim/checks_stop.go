@@ -178,11 +178,12 @@ func (d *decision) absentInstances(t *record.Task) (n int) {
 // checkKeptPlaces checks that no task of another job takes the last room for an instance that was stopped first.
 func (d *decision) checkKeptPlaces() {
 	isReplacement := func(t *record.Task) bool { return t.StopAt == 0 && t.LaunchedAt != 0 }
+	takers := slices.DeleteFunc(slices.Clone(d.launched), d.returnsToOwnPlace)
 	maps.DeleteFunc(d.displaced, func(at slot, old *record.Task) bool {
 		return !d.wants(at) || d.now > old.StopAt+2*time.Minute.Milliseconds() ||
 			slices.ContainsFunc(d.live.slots[at], isReplacement)
 	})
-	for _, taker := range d.launched {
+	for _, taker := range takers {
 		for at, old := range d.displaced {
 			if taker.Agent != old.GetHeldAgent() || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
 				continue
@@ -209,6 +210,15 @@ func (d *decision) checkKeptPlaces() {
 			}
 		}
 	}
+}
+
+// returnsToOwnPlace reports whether a task takes no more than its predecessor has left on the agent by stopping first.
+func (d *decision) returnsToOwnPlace(t *record.Task) bool {
+	old, l := d.displaced[slotOf(t)], d.layout()
+	if old == nil || old.Agent != t.Agent || d.deploy(old.Job, old.Deploy) == nil {
+		return false
+	}
+	return covers(needsOf(l.specOf(old), old), needsOf(l.specOf(t), t))
 }
 
 // offeredAfter returns what is left of an agent's offers once a task of this step is launched. Offers can include the

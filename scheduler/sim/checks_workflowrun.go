@@ -120,7 +120,7 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 		}
 	}
 	failedBeforeReplacement := w.Replaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
-	isCancelled := w.Cancel && !f.wasCancelledInTeardown()
+	isCancelled := w.Cancel && !f.wasCancelledInTeardown() || f.staysCancelled()
 	stoppedByRestore := isCancelled && w.Restored
 	mustFail := w.TimedOut || failedBeforeReplacement || stoppedByRestore || !isCancelled && failedTask != ""
 	c.checkTeardownRan(f)

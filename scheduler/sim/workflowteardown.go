@@ -40,6 +40,14 @@ func (f *workflowRun) wasCancelledInTeardown() bool {
 	return f.spec.Tasks[teardownName] != nil && !slices.ContainsFunc(f.spec.TaskNames(), isCancelled)
 }
 
+// staysCancelled reports whether a rerun retries only the teardown, and has cancelled tasks but no failed one.
+func (f *workflowRun) staysCancelled() bool {
+	isCancelled := func(task string) bool { return f.override(task).GetState() == runCancelled }
+	tasks := f.spec.TaskNames()
+	return f.rec.TeardownsOnly && slices.ContainsFunc(tasks, isCancelled) &&
+		!slices.ContainsFunc(tasks, f.hasFailedByItself)
+}
+
 // checkTeardownRan checks that a finished run has tried its teardown, if any other task has reached an agent.
 func (c *checks) checkTeardownRan(f *workflowRun) {
 	if f.spec.Tasks[teardownName] == nil {
