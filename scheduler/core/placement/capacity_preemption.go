@@ -264,7 +264,9 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, agents []*agent
 	for _, a := range agents {
 		hasLapsedClaim := a.hasLapsedClaim()
 		a = a.forPreemption()
-		if !a.active || a.total == (Amounts{}) || a.isPreempted() {
+		// The offers of an agent and its tasks may add up to more than its size: a launch may have failed.
+		isTooSmall := a.total.CPUs < cl.need.CPUs || a.total.Memory < cl.need.Memory
+		if !a.active || a.total == (Amounts{}) || isTooSmall || a.isPreempted() {
 			continue
 		}
 		a = cl.withoutRivals(a, priority)
