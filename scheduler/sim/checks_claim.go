@@ -52,6 +52,20 @@ func (d *decision) checkClaims() {
 	}
 }
 
+// isApartFromClaim reports whether a task on an agent may keep a pending task of another job from the capacity that
+// stopping tasks are freeing for it, since the two jobs must be apart.
+func (d *decision) isApartFromClaim(f fit, at site) bool {
+	repels := func(spec *parsedSpec, job string) bool {
+		return slices.ContainsFunc(f.residents, func(r *resident) bool {
+			return r.task.GetStopAt() != 0 && f.repels(spec, job, r, at)
+		})
+	}
+	return slices.ContainsFunc(f.liveTasks(), func(t *record.Task) bool {
+		isClaimant := t.State == taskPending && t.Job != f.slot.job && isProduction(t.Job)
+		return isClaimant && (repels(f.specOf(t), f.slot.job) || repels(f.spec, t.Job))
+	})
+}
+
 func (d *decision) checkVictims(preemptor *record.Task, victims []*record.Task) {
 	for _, t := range victims {
 		if t.Run != "" {

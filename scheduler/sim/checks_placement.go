@@ -197,7 +197,7 @@ func (d *decision) betterDomain(f fit, own *resident) string {
 	}
 	for _, at := range d.sites() {
 		if f.siblingsIn(at, attribute) >= here || f.obstacle(at) != "" || d.isContested(at, own.job) ||
-			f.avoids(at) || d.agents[at.id].ID == "" {
+			d.isApartFromClaim(f, at) || f.avoids(at) || d.agents[at.id].ID == "" {
 			continue
 		}
 		h := d.hold(at.host)

@@ -62,7 +62,7 @@ func (c *checks) checkWorkflowStarted(w *record.Run) {
 	if limit > 0 && active > limit && !c.userChanged[w.Job] {
 		c.fail("runs wait for their turn: %d of %s are active, and %d are allowed", active, w.Job, limit)
 	}
-	if w.SkipUpstreamWait || w.Instant == 0 {
+	if w.SkipUpstreamWait || w.TeardownsOnly || w.Instant == 0 {
 		return
 	}
 	for _, a := range f.spec.After {

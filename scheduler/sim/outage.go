@@ -27,12 +27,17 @@ func (c *checks) checkUnreachable(before, after *record.Task) {
 			c.fail("an unconfirmed endpoint has served, and does not count as ready: %s is %s", after.Id, describe(after))
 		}
 	}
-	if after.IsPresumedLost() && (after.Run != "" || after.Pin != "" || c.staysUnreachable(after)) {
-		c.fail("only an ordinary instance may return beside its replacement: %s is presumed lost", after.Id)
-	}
 	if before.IsPresumedLost() && holdsPlace(after) {
 		c.w.cover("task returns before its replacement")
 		c.tasks.replaceRequested[after.Id] = true
+	}
+	if !after.IsPresumedLost() {
+		return
+	}
+	// A task keeps its pin if a deploy with per_agent is superseded by one without.
+	isPerAgent := after.Pin != "" && c.spec(c.w.journal.job(after.Job)).PerAgent
+	if after.Run != "" || isPerAgent || c.staysUnreachable(after) {
+		c.fail("only an ordinary instance may return beside its replacement: %s is presumed lost", after.Id)
 	}
 }
 
