@@ -61,3 +61,7 @@
 - {<<: *agent-ip, test: e2e/containers TestDockerRun/18}
 - {<<: *agent-ip, test: e2e/containers TestDockerRun/19}
 - {<<: *agent-ip, test: e2e/containers TestDockerRun/20}
+
+- endless: e2e/runbooks TestRunbooks/framework-removed
+  cause: wrong result
+  reason: It waits for a throttle of replacements, which kept services down for minutes although their tasks were known to be dead.

@@ -219,12 +219,13 @@ func replaceAdminToken(w *workload) {
 	w.startAll()
 }
 
-// manyTasks is a service whose loss makes the scheduler throttle replacements.
+// manyTasks is a service that is large enough for a throttle of replacements. Dead tasks must not wait for one.
 const manyTasks = `{job: shop/test/many, kind: service, instances: 24, command: exec sleep 10000, ready: {after: 0s},
 resources: {cpus: 0.01, memory: 16MiB}}`
 
 func replaceFramework(w *workload) {
 	w.must("echo '" + manyTasks + "' | perigee deploy -")
+	require.Equal(w, "24", w.must("perigee task list shop/test/many | awk 'NR > 1 {print $2}' | tee many.old | wc -l"))
 	require.NoError(w, w.mesos.TearDown("runbooks"))
 	w.stopAll()
 	command := w.documented("runuser -u perigee -- perigee scheduler --new-framework")
@@ -232,9 +233,9 @@ func replaceFramework(w *workload) {
 	w.await("grep 'subscribed to mesos' " + first.Log)
 	w.stop(first)
 	w.startAll()
-	w.await(w.documented("perigee hold list") + " | grep replacements")
-	w.follow("perigee hold remove replacements")
+	w.await("perigee task list shop/test/many >many.new && ! grep -Ff many.old many.new")
 	w.await("perigee status shop/test/many | grep '24/24 ready'")
+	require.NotContains(w, w.follow("perigee hold list"), "replacements")
 	w.must("perigee job remove shop/test/many --yes")
 }
 
