@@ -178,12 +178,11 @@ func (d *decision) absentInstances(t *record.Task) (n int) {
 // checkKeptPlaces checks that no task of another job takes the last room for an instance that was stopped first.
 func (d *decision) checkKeptPlaces() {
 	isReplacement := func(t *record.Task) bool { return t.StopAt == 0 && t.LaunchedAt != 0 }
-	takers := slices.DeleteFunc(slices.Clone(d.launched), d.returnsToOwnPlace)
 	maps.DeleteFunc(d.displaced, func(at slot, old *record.Task) bool {
 		return !d.wants(at) || d.now > old.StopAt+2*time.Minute.Milliseconds() ||
 			slices.ContainsFunc(d.live.slots[at], isReplacement)
 	})
-	for _, taker := range takers {
+	for _, taker := range d.launched {
 		for at, old := range d.displaced {
 			if taker.Agent != old.GetHeldAgent() || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
 				continue
@@ -204,7 +203,8 @@ func (d *decision) checkKeptPlaces() {
 				}
 				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
 			}
-			if !l.specOf(taker).IsStateful() && hasRoomWithout(taker) && !hasRoomWithout(nil) {
+			takesLastRoom := !l.specOf(taker).IsStateful() && hasRoomWithout(taker) && !hasRoomWithout(nil)
+			if takesLastRoom && !d.returnsToOwnPlace(taker) {
 				d.c.fail("a stop keeps the place that it has counted on: %s of %s takes that of instance %d of %s",
 					taker.Id, taker.Job, at.instance, at.job)
 			}
@@ -212,13 +212,16 @@ func (d *decision) checkKeptPlaces() {
 	}
 }
 
-// returnsToOwnPlace reports whether a task takes no more than its predecessor has left on the agent by stopping first.
+// returnsToOwnPlace reports whether a task takes no more than its predecessor has just left on the agent.
 func (d *decision) returnsToOwnPlace(t *record.Task) bool {
-	old, l := d.displaced[slotOf(t)], d.layout()
-	if old == nil || old.Agent != t.Agent || d.deploy(old.Job, old.Deploy) == nil {
-		return false
+	l := d.layout()
+	for _, old := range d.taskRecords {
+		isPredecessor := t.Run == "" && slotOf(old) == slotOf(t) && old.StopAt != 0 && old.StateAt == t.CreatedAt
+		if isPredecessor && old.Agent == t.Agent && d.deploy(old.Job, old.Deploy) != nil {
+			return covers(needsOf(l.specOf(old), old), needsOf(l.specOf(t), t))
+		}
 	}
-	return covers(needsOf(l.specOf(old), old), needsOf(l.specOf(t), t))
+	return false
 }
 
 // offeredAfter returns what is left of an agent's offers once a task of this step is launched. Offers can include the

@@ -115,6 +115,9 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 				c.fail("a run ends after its tasks: run %s of %s is %v, and %s has not ended:\n%s",
 					w.Id, w.Job, w.State, name, f)
 			}
+			if f.hasFailedByItself(name) { // the cancel came before its last items
+				failedTask = name
+			}
 		case outcomeFailed:
 			failedTask = name
 		}

@@ -231,9 +231,12 @@ func (s *schedulerProcess) step(events ...core.Input) {
 	}
 	ready := s.core.Step(now, s.mutant.mutateInputs(s, events))
 	s.w.checks.checkInstantsDue(s, ready)
+	wasInOutage := s.knowledge.isInOutage()
 	s.w.checks.checkDecision(s, events, ready)
 	s.w.checks.checkWindows(s, events, ready)
-	if alone {
+	// If a timer gives up the last unreachable task, the next step ends the mass outage, whatever its input.
+	endsOutage := wasInOutage && !s.knowledge.isInOutage()
+	if alone && !endsOutage {
 		s.w.checks.checkRejected(ready)
 	}
 	s.wakeAt, s.instant, s.reloads = ready.Wake, ready.Instant, ready.Reload
