@@ -246,7 +246,7 @@ func (ts *tasks) reviewUnreachable(j *job) {
 // unreachableSet indexes the unreachable tasks of services. Placement does not know those that are presumed lost.
 type unreachableSet struct {
 	byAgent      map[string][]*task
-	byAddress    map[hostPort]*task // those that were serving
+	byAddress    map[hostPort][]*task // those that were serving; one may have died unnoticed, and freed its port
 	presumedLost int
 	// lostAgents has when each agent was lost that has not returned, Unix ms. A new leader knows only those with tasks.
 	lostAgents map[string]int64
@@ -262,7 +262,7 @@ type hostPort struct {
 }
 
 func newUnreachableSet() unreachableSet {
-	return unreachableSet{byAgent: map[string][]*task{}, byAddress: map[hostPort]*task{},
+	return unreachableSet{byAgent: map[string][]*task{}, byAddress: map[hostPort][]*task{},
 		lostAgents: map[string]int64{}, shutDown: map[string]bool{}}
 }
 
@@ -273,7 +273,8 @@ func (u *unreachableSet) add(t *task) {
 	u.byAgent[t.rec.Agent] = append(u.byAgent[t.rec.Agent], t)
 	if t.rec.Waits.GetWasServing() {
 		for _, port := range t.rec.Ports {
-			u.byAddress[hostPort{t.rec.Host, port}] = t
+			key := hostPort{t.rec.Host, port}
+			u.byAddress[key] = append(u.byAddress[key], t)
 		}
 	}
 	u.addAgent(t.rec.Agent, t.rec.StateAt)
@@ -287,7 +288,10 @@ func (u *unreachableSet) remove(t *task) {
 		delete(u.byAgent, t.rec.Agent)
 	}
 	for _, port := range t.rec.Ports {
-		if key := (hostPort{t.rec.Host, port}); u.byAddress[key] == t {
+		key := hostPort{t.rec.Host, port}
+		if rest := withoutTask(u.byAddress[key], t); rest != nil {
+			u.byAddress[key] = rest
+		} else {
 			delete(u.byAddress, key)
 		}
 	}

@@ -75,7 +75,7 @@ func (s *state) setUnconfirmedEndpoint(t *task, isKept bool) {
 // dropReusedEndpoints keeps requests for an unreachable task from going to a new one that gets its address.
 func (s *state) dropReusedEndpoints(launched *task) {
 	for _, port := range launched.rec.Ports {
-		if old := s.unreachable.byAddress[hostPort{launched.rec.Host, port}]; old != nil {
+		for _, old := range s.unreachable.byAddress[hostPort{launched.rec.Host, port}] {
 			s.setUnconfirmedEndpoint(old, false)
 			s.editTask(old).EditWaits().WasServing = false
 			s.touch(old.job)

@@ -352,3 +352,23 @@ func TestPerAgent_WaitsForTheReportOfAStrayAfterAFailover(t *testing.T) {
 	c.pass(resendTime)
 	require.Len(t, c.agents[0].tasks, 1)
 }
+
+// A task that has died unnoticed frees its port, so two unreachable tasks can have the same address.
+func TestUnreachableSet_KeepsAllTasksOfAnAddress(t *testing.T) {
+	t.Parallel()
+	serving := func() *task {
+		lost := &task{job: new(job)}
+		lost.rec = &record.Task{Agent: "a0", Host: "a0", Ports: []uint32{31000}}
+		lost.rec.EditWaits().WasServing = true
+		return lost
+	}
+	u, address, first, second := newUnreachableSet(), hostPort{"a0", 31000}, serving(), serving()
+	u.add(first)
+	u.add(second)
+	require.Len(t, u.byAddress[address], 2)
+	u.remove(second)
+	require.Len(t, u.byAddress[address], 1)
+	require.Same(t, first, u.byAddress[address][0])
+	u.remove(first)
+	require.Empty(t, u.byAddress)
+}
