@@ -74,6 +74,11 @@ func (p *Placer) SetKept(s *Siblings, places []Kept) {
 	p.Keep(s, places)
 }
 
+// keepsPlaceForOtherJob reports whether an agent keeps a place for another job than that of a class.
+func (p *Placer) keepsPlaceForOtherJob(agentID string, cl *Class) bool {
+	return slices.ContainsFunc(p.kept[agentID], func(k *keptPlace) bool { return k.Class.siblings != cl.siblings })
+}
+
 // awaitedOn returns the place that an agent keeps for the next task of a class, or nil.
 func (cl *Class) awaitedOn(a *agent) *keptPlace {
 	for _, k := range a.placer.kept[a.id] {

@@ -117,6 +117,9 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 	}
 	if a.total != (Amounts{}) { // the offers may have the resources of tasks whose end has yet to be reported
 		a.free = a.free.Min(a.unused().Max(a.free.Minus(freed)))
+		if p.keepsPlaceForOtherJob(a.id, s.Next) { // if its task has ended, the next one takes those resources again
+			a.free = a.free.Min(a.unused())
+		}
 	}
 	if a.id == s.Task.Agent {
 		a.free, a.used = a.available().Plus(freed), Amounts{}

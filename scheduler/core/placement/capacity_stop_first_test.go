@@ -42,6 +42,26 @@ func TestCheckStop_CountsResourcesInTwoOffersOnce(t *testing.T) {
 	}
 }
 
+// After a launch has failed, Mesos offers its resources again before it reports the task as lost.
+func TestCheckStop_LeavesAnotherJobItsPlace(t *testing.T) {
+	t.Parallel()
+	p := New(nil)
+	total := Amounts{CPUs: 4000, Memory: 1e9, Disk: 1e9}
+	p.SyncAgents([]Agent{{ID: "own", Host: "own", Active: true, Total: total}})
+	p.AddOffers([]Offer{{ID: "first", Agent: "own", Host: "own", Free: total}})
+	other := launchToStop(t, p, `"resources":{"cpus":2}`, `"resources":{"cpus":2}`)
+	p.Keep(other.Class.siblings, []Kept{{Agent: "own", Class: other.Class, Occupant: other.Class}})
+	offerCPUs := func(id string, cpus int64) {
+		p.AddOffers([]Offer{{ID: id, Agent: "own", Host: "own", Free: Amounts{CPUs: cpus, Memory: 1e8, Disk: 1e8}}})
+	}
+	offerCPUs("second", 2000)
+	stop := launchToStop(t, p, `"resources":{"cpus":1}`, `"resources":{"cpus":3}`)
+
+	offerCPUs("again", 3000)
+	got, _ := p.CheckStop(stop)
+	require.Empty(t, got)
+}
+
 // An agent that has just returned makes offers before the master's list says which ports it has.
 func TestCheckStop_WaitsForThePortsOfAnUnlistedAgent(t *testing.T) {
 	t.Parallel()
