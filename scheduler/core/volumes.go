@@ -152,7 +152,7 @@ func (vs *volumes) classesOf(j *job, v *volume) iter.Seq2[*class, classUse] {
 				}
 			}
 		}
-		if instance >= j.statefulInstances() {
+		if !j.hasStatefulInstance(uint32(instance)) {
 			return
 		}
 		for i := 0; j.kind() != api.KindService && i < len(j.deploys); i++ {
@@ -200,7 +200,7 @@ func (vs *volumes) updateOrphaned(v *volume, j *job) {
 		return // it has its reason
 	case j == nil || j.rec.Removing:
 		reason = "the job was removed"
-	case int(v.rec.Instance) >= j.statefulInstances():
+	case !j.hasStatefulInstance(v.rec.Instance):
 		reason = fmt.Sprintf("the job has no instance %d", v.rec.Instance)
 	default:
 		reason = "the job has no volume named " + v.rec.Name

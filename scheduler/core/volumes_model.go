@@ -278,6 +278,12 @@ func (j *job) statefulInstances() int {
 	return 1
 }
 
+// hasStatefulInstance reports whether an instance of a job, which may be nil, keeps its reservation. A rollback to a
+// spec with per_agent can leave gaps in the numbers.
+func (j *job) hasStatefulInstance(instance uint32) bool {
+	return int(instance) < j.statefulInstances() && !slices.Contains(j.rec.Vacant, instance)
+}
+
 // editVolume returns the record for modification, and schedules the reconciliation of the job's volumes.
 func (s *state) editVolume(v *volume) *record.Volume {
 	s.storage.touch(v.rec.Job)

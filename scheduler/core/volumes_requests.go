@@ -59,7 +59,7 @@ func (vs *volumes) abandonInstance(op AbandonVolume, actor string) (Result, *Err
 		return Result{Job: v.rec.Job}, nil
 	}
 	all := v.set.attached(v.rec.Instance)
-	if !v.isNeeded() && v.refusal == "" && int(v.rec.Instance) < vs.jobByKey[v.rec.Job].statefulInstances() {
+	if !v.isNeeded() && v.refusal == "" && vs.jobByKey[v.rec.Job].hasStatefulInstance(v.rec.Instance) {
 		all = []*volume{v} // the instance runs without it
 	}
 	for _, each := range all {
@@ -120,7 +120,7 @@ func (v *volume) withSiblings() []*volume {
 
 // wantsVolume reports whether the spec of a job, which may be nil, has the instance and the name of a volume.
 func (j *job) wantsVolume(v *volume) bool {
-	return int(v.rec.Instance) < j.statefulInstances() && j.target().class.hasVolume(v.rec.Name)
+	return j.hasStatefulInstance(v.rec.Instance) && j.target().class.hasVolume(v.rec.Name)
 }
 
 // giveBack attaches all of v.withSiblings to their instance, and abandons the volumes in their place.
@@ -150,7 +150,7 @@ func (vs *volumes) giveBack(v *volume, all []*volume) {
 // reattachObstacle returns why the instance of a job, which may be nil, should not restart on some old volumes, or "".
 func (vs *volumes) reattachObstacle(j *job, all []*volume) string {
 	rec := all[0].rec
-	if int(rec.Instance) >= j.statefulInstances() || j.rec.Paused {
+	if !j.hasStatefulInstance(rec.Instance) || j.rec.Paused {
 		return ""
 	}
 	cl := j.target().class
@@ -241,7 +241,7 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 // isNeeded reports whether a job that is not paused would replace a volume with an empty one. It reads the specs, since
 // an earlier request of this step may have changed them.
 func (vs *volumes) isNeeded(v *volume, j *job) bool {
-	if !v.rec.IsAttached() || int(v.rec.Instance) >= j.statefulInstances() || j.rec.Paused {
+	if !v.rec.IsAttached() || !j.hasStatefulInstance(v.rec.Instance) || j.rec.Paused {
 		return false
 	}
 	return v.goal.room > 0 || j.target().class.hasVolume(v.rec.Name)

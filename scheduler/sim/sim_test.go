@@ -202,3 +202,14 @@ func TestRun_IsDeterministic(t *testing.T) {
 	}
 	require.Equal(t, trace(), trace())
 }
+
+// TestRareSeeds plays seeds beyond the default ones whose situation no other test of the tier Test meets.
+func TestRareSeeds(t *testing.T) {
+	t.Parallel()
+	for situation, seed := range map[string]uint64{
+		"two unreachable tasks have the address of a new one":   7079,
+		"a rollback to per_agent leaves gaps among the volumes": 7645,
+	} {
+		require.NoError(t, Run(Swarm(seed)), situation)
+	}
+}
