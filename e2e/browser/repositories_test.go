@@ -51,7 +51,7 @@ tasks:
 	b.Fill("slots", "3")
 	b.Do("set", chromedp.Click("dialog button"))
 	b.AwaitText("shop/db\t1 of 3\t")
-	require.Contains(t, b.Text(), "\ttest\t", "the pool keeps its stages")
+	b.AwaitText("\ttest\t") // the pool keeps its stages
 
 	broken := r.Commit("Break", map[string]string{"report.yaml": workflow + "timeout: soon\n"})
 	b.Open("/ui/repositories/shop")
