@@ -38,7 +38,7 @@ const (
 const warmUp = 5 * time.Second
 
 // BenchmarkScale deploys services of 200 instances as fast as the scheduler accepts them, and then replaces the leader:
-// by a restart with a file journal, and by a handover with ZooKeeper. It reports:
+// by a restart with a file journal, and by three handovers with ZooKeeper, whose figures are medians. It reports:
 //
 //   - start-s, start-cpu-us/task: the time until all instances are ready, and the scheduler's CPU time for that
 //   - load-s: from the start of the next scheduler until it is ready
@@ -47,7 +47,7 @@ const warmUp = 5 * time.Second
 //   - reconcile-s: from then until Mesos has reported each task
 //   - steady-s: from then until the usage of each task is measured, which completes the leader's memory
 //   - PHASE-write-*-ms, PHASE-scrape-max-ms: the latency of small writes and of /metrics meanwhile
-//   - peak-MiB: the highest resident memory of either scheduler, which spends what -scale.memory leaves on garbage
+//   - peak-MiB: the highest resident memory of any scheduler, which spends what -scale.memory leaves on garbage
 //   - live-heap-MiB: the next leader's heap at the end, without garbage
 func BenchmarkScale(b *testing.B) {
 	perigee, err := program.Perigee("../..", b.TempDir())
@@ -105,29 +105,26 @@ func measure(b *testing.B, perigee string, tasks int, inZooKeeper bool) {
 
 	var next *scheduler
 	if inZooKeeper {
-		report(seconds(func() { next = c.startScheduler("next") }), "load-s")
-		accepted, subscribed, launched := first.handOver(next)
-		report(accepted.Seconds(), "handover-s")
-		report(subscribed.Seconds(), "handover-subscribe-s")
-		report(launched.Seconds(), "handover-launch-s")
+		var all []handover
+		next, all = first.handOverRepeatedly(tasks)
+		report(median(all, func(h handover) time.Duration { return h.loaded }), "load-s")
+		report(median(all, func(h handover) time.Duration { return h.accepted }), "handover-s")
+		report(median(all, func(h handover) time.Duration { return h.subscribed }), "handover-subscribe-s")
+		report(median(all, func(h handover) time.Duration { return h.launched }), "handover-launch-s")
+		for _, h := range all {
+			peak = max(peak, h.formerPeakMiB)
+		}
 	} else {
 		require.NoError(b, first.process.End(b.Context(), syscall.SIGTERM))
 		report(seconds(func() { next = c.startScheduler("first") }), "load-s")
 	}
-	phase(next, "reconcile", func() {
-		c.await("Mesos has reported all tasks", time.Second, func() bool {
-			return next.metrics()[`perigee_mesos_events_total{type="UPDATE"}`] >= float64(tasks)
-		})
-	})
+	phase(next, "reconcile", func() { next.awaitReconciliation(tasks) })
 	phase(next, "steady", func() {
 		c.await("the usage of all tasks is known", time.Second, func() bool {
 			return next.metrics()["perigee_usage_measured_tasks"] >= float64(tasks)
 		})
 	})
 	require.Equal(b, tasks, next.summary().Tasks.Ready)
-	if inZooKeeper {
-		peak = first.peakMiB()
-	}
 	report(max(peak, next.peakMiB()), "peak-MiB")
 	report(next.liveHeapMiB(), "live-heap-MiB")
 }
@@ -142,6 +139,12 @@ func (s *scheduler) summary() *api.Summary {
 	summary, err := s.api.Summary(s.Context(), "")
 	require.NoError(s, err)
 	return summary
+}
+
+func (s *scheduler) awaitReconciliation(tasks int) {
+	s.await("Mesos has reported all tasks", time.Second, func() bool {
+		return s.metrics()[`perigee_mesos_events_total{type="UPDATE"}`] >= float64(tasks)
+	})
 }
 
 func (s *scheduler) deploy(spec api.Spec) {
@@ -180,31 +183,4 @@ func (s *scheduler) startServices(tasks int) {
 		return len(jobs.Items) == 0
 	})
 	require.Equal(s, tasks, s.summary().Tasks.Ready)
-}
-
-// handOver makes a standby the leader, and returns how long it took to accept a run, to subscribe, and to launch it.
-func (s *scheduler) handOver(next *scheduler) (accepted, subscribed, launched time.Duration) {
-	s.await("the standby stands for election", 100*time.Millisecond, func() bool {
-		status, err := next.api.Scheduler(s.Context())
-		require.NoError(s, err)
-		return len(status.Schedulers) == 2 && status.Lag != nil && *status.Lag == 0
-	})
-	start := time.Now()
-	_, err := s.api.StepDown(s.Context())
-	require.NoError(s, err)
-	s.renice(formerLeaderNiceness)
-	written, err := next.api.StartRuns(s.Context(), probeJob, make([]api.NewRun, 1), client.WriteOptions{})
-	require.NoError(s, err)
-	accepted = time.Since(start)
-	_, err = next.process.Stderr.Await(s.Context(), "subscribed to mesos")
-	require.NoError(s, err)
-	subscribed = time.Since(start)
-	s.await("the run is launched", 10*time.Millisecond, func() bool {
-		run, err := next.api.Run(s.Context(), probeJob, written.Runs[0])
-		require.NoError(s, err)
-		task, err := next.api.Task(s.Context(), run.Task)
-		require.NoError(s, err)
-		return task.Agent != ""
-	})
-	return accepted, subscribed, time.Since(start)
 }
