@@ -122,7 +122,9 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		c.members = append(c.members, m)
 	}
 	tasks, more := v.Reachable(r)
-	j.watchTasks = more && (cur.wait || prev != nil && prev.wait)
+	stableWaits := prev != nil && prev.wait
+	anyVersionWaits := cur.wait || stableWaits
+	j.watchTasks = more && anyVersionWaits
 	for _, t := range tasks {
 		if len(t.Ports) == 0 {
 			continue
