@@ -123,7 +123,8 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 		}
 	}
 	failedBeforeReplacement := w.Replaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
-	isCancelled := w.Cancel && !f.wasCancelledInTeardown() || f.staysCancelled()
+	cancelCounts := w.Cancel && !f.wasCancelledInTeardown()
+	isCancelled := cancelCounts || f.staysCancelled()
 	stoppedByRestore := isCancelled && w.Restored
 	mustFail := w.TimedOut || failedBeforeReplacement || stoppedByRestore || !isCancelled && failedTask != ""
 	c.checkTeardownRan(f)
