@@ -147,6 +147,9 @@ func (c *checks) checkDerivedProgress() {
 		s.index != c.w.journal.index {
 		return
 	}
+	if s.core.Backlog() > 0 {
+		return // it has yet to act on what the journal has
+	}
 	want := s.core.DescribeWorkflows()
 	if len(want) == 0 || maps.Equal(want, c.workflows.derived) {
 		return // loading a core is the slowest of all checks
