@@ -109,10 +109,29 @@ func (d *decision) checkClaimed(accept core.Accept, claimant *record.Task) {
 	d.c.w.cover("claimed agent shared")
 	f := l.without(func(t *record.Task) bool { return t.StopAt != 0 }).fitOf(claimant, false)
 	f.needs = f.needs.Plus(reserved) // which the records do not show yet
-	if f.roomObstacle(at, f.ownVolumes()) != "" && !covers(d.offered(at.id).Minus(launched), f.needs) {
+	offeredSoon := d.offered(at.id).Minus(launched).Plus(d.stoppingOn(at))
+	if f.roomObstacle(at, f.ownVolumes()) != "" && !covers(offeredSoon, f.needs) {
 		d.c.fail("claimed capacity goes to its claimant: %s takes what %s of %s has preempted for on %s",
 			taker, claimant.Id, claimant.Job, at.host)
 	}
+}
+
+// stoppingOn returns what the stopping tasks of an agent will add to its offers. Those that have ended may be in the
+// offers already, and those with volumes leave their resources reserved.
+func (d *decision) stoppingOn(at site) (sum placement.Amounts) {
+	for _, x := range at.executors {
+		if x.dead || x.taskEnded {
+			continue
+		}
+		t := d.task(x.task.GetTaskID().Value)
+		if t.GetStopAt() == 0 {
+			continue
+		}
+		if spec := d.layout().specOf(t); !spec.IsStateful() {
+			sum = sum.Plus(needsOf(spec, t))
+		}
+	}
+	return sum
 }
 
 // waiter is a pending task that would fit on some agents once their runs have ended.
