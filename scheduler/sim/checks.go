@@ -209,10 +209,6 @@ func (c *checks) entryWritten() {
 
 // checkRejected checks that a rejected request changes nothing.
 func (c *checks) checkRejected(r core.Ready) {
-	isOtherEvent := func(e *record.Event) bool { return e.Type != "task.launching" }
-	if len(r.Events) > 0 && !slices.ContainsFunc(r.Events, isOtherEvent) {
-		return // each step goes on placing the tasks that were pending before
-	}
 	for _, reply := range r.Replies {
 		if reply.Err != nil && len(r.Writes)+len(r.Events) > 0 {
 			c.fail("bad input changes nothing: a request gets the response %q and writes %s",

@@ -214,7 +214,7 @@ const zeroDigest = "000000000000000000000000000000000000000000000000000000000000
 func (s *schedulerProcess) step(events ...core.Input) {
 	alone := s.isSingleRequest(events)
 	if alone {
-		s.step() // first handle the timers that are due anyway
+		s.catchUp()
 	}
 	now, behind := s.now()
 	s.coreAt, s.w.lastLedAt = now, now
@@ -231,18 +231,25 @@ func (s *schedulerProcess) step(events ...core.Input) {
 	}
 	ready := s.core.Step(now, s.mutant.mutateInputs(s, events))
 	s.w.checks.checkInstantsDue(s, ready)
-	wasInOutage := s.knowledge.isInOutage()
 	s.w.checks.checkDecision(s, events, ready)
 	s.w.checks.checkWindows(s, events, ready)
-	// If a timer gives up the last unreachable task, the next step ends the mass outage, whatever its input.
-	endsOutage := wasInOutage && !s.knowledge.isInOutage()
-	if alone && !endsOutage {
+	if alone {
 		s.w.checks.checkRejected(ready)
 	}
 	s.wakeAt, s.instant, s.reloads = ready.Wake, ready.Instant, ready.Reload
 	s.mutant.mutateOutput(s, events, &ready)
 	if !ready.Empty() {
 		s.decided = append(s.decided, ready)
+	}
+}
+
+// catchUp does the work that is due whatever the next input is. A step may leave some to the next one, which then
+// places a pending task, or ends a mass outage whose last unreachable task a timer has given up.
+func (s *schedulerProcess) catchUp() {
+	before := len(s.decided)
+	s.step()
+	if hasDecided := len(s.decided) > before; hasDecided && !s.reloads {
+		s.step()
 	}
 }
 

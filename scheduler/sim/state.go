@@ -89,11 +89,6 @@ func (s *state) runs() []*record.Run       { return recordsOf[*record.Run](s) }
 func (s *state) task(id string) *record.Task { return s.taskRecords[record.TaskKey(id)] }
 func (s *state) job(key string) *record.Job  { return s.jobRecords[record.JobKey(key)] }
 
-func (s *state) isInOutage() bool {
-	cluster, _ := s.decoded[record.KeyCluster].(*record.Cluster)
-	return cluster.GetOutage() != nil
-}
-
 // hold returns the hold that is in effect on a machine, or nil.
 func (s *state) hold(host string) *record.Hold {
 	h, _ := s.decoded[record.HoldKey(host)].(*record.Hold)
