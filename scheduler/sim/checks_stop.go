@@ -204,7 +204,7 @@ func (d *decision) checkKeptPlaces() {
 				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
 			}
 			takesLastRoom := !l.specOf(taker).IsStateful() && hasRoomWithout(taker) && !hasRoomWithout(nil)
-			if takesLastRoom && !d.returnsToOwnPlace(taker) {
+			if takesLastRoom && !d.returnsToOwnPlace(taker, old.StopAt) {
 				d.c.fail("a stop keeps the place that it has counted on: %s of %s takes that of instance %d of %s",
 					taker.Id, taker.Job, at.instance, at.job)
 			}
@@ -212,13 +212,16 @@ func (d *decision) checkKeptPlaces() {
 	}
 }
 
-// returnsToOwnPlace reports whether a task takes no more than its predecessor has just left on the agent.
-func (d *decision) returnsToOwnPlace(t *record.Task) bool {
+// returnsToOwnPlace reports whether a task takes no more than its predecessor has left on the agent since a time. A
+// stop at that time cannot have counted on that room, unless the predecessor was preempted.
+func (d *decision) returnsToOwnPlace(t *record.Task, since int64) bool {
 	l := d.layout()
 	for _, old := range d.taskRecords {
 		isPredecessor := t.Run == "" && slotOf(old) == slotOf(t) && old.StopAt != 0 && old.StateAt == t.CreatedAt
-		if isPredecessor && old.Agent == t.Agent && d.deploy(old.Job, old.Deploy) != nil {
-			return covers(needsOf(l.specOf(old), old), needsOf(l.specOf(t), t))
+		hadPlace := old.Agent == t.Agent && old.StateAt >= since && !d.c.wasStopped(old, stopByPreemption)
+		isKnown := d.deploy(old.Job, old.Deploy) != nil
+		if isPredecessor && hadPlace && isKnown && covers(needsOf(l.specOf(old), old), needsOf(l.specOf(t), t)) {
+			return true
 		}
 	}
 	return false
