@@ -63,6 +63,13 @@ type deployChecks struct {
 	before   map[string]*record.Job // the jobs that this entry has written, as they were
 
 	lastOnAgent map[slot]uint32 // the last deploy during which an instance had an executor
+	hasFailed   map[slotDeploy]bool
+}
+
+// slotDeploy identifies an instance during a deploy.
+type slotDeploy struct {
+	slot
+	deploy uint32
 }
 
 // downtime records when and why a deploy stopped a serving instance.
@@ -80,12 +87,14 @@ func newDeployChecks() deployChecks {
 		before:   map[string]*record.Job{},
 
 		lastOnAgent: map[slot]uint32{},
+		hasFailed:   map[slotDeploy]bool{},
 	}
 }
 
 func (dc *deployChecks) forget(job string) {
 	maps.DeleteFunc(dc.down, func(s slot, _ downtime) bool { return s.job == job })
 	maps.DeleteFunc(dc.lastOnAgent, func(s slot, _ uint32) bool { return s.job == job })
+	maps.DeleteFunc(dc.hasFailed, func(s slotDeploy, _ bool) bool { return s.job == job })
 	delete(dc.surge, job)
 }
 
@@ -122,6 +131,9 @@ func (c *checks) deployWritten(before, after *record.Deploy) {
 func (c *checks) rolloutWritten(before, after *record.Rollout) {
 	if after != nil {
 		c.coverRollout(before, after)
+		for instance := range after.Failures {
+			c.deploys.hasFailed[slotDeploy{slot{after.Job, instance}, after.Deploy}] = true
+		}
 	}
 	for _, r := range []*record.Rollout{before, after} {
 		if r != nil {
@@ -254,6 +266,14 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 				i, j.Key, d.Number)
 		}
 	}
+}
+
+// isTolerated reports whether an instance has failed in a deploy whose result says that an old task stays. The result
+// names only one instance, and the rollout's record lacks a failure in the entry that ends it.
+func (c *checks) isTolerated(s slot, d *record.Deploy) bool {
+	isNamed := strings.HasPrefix(d.Reason, fmt.Sprintf("instance %d keeps failing", s.instance))
+	hasFailed := isNamed || c.deploys.hasFailed[slotDeploy{s, d.Number}]
+	return hasFailed && strings.Contains(d.Reason, "it still runs deploy")
 }
 
 // isEarlierDamage reports whether a change in place may do without an instance, and says that it does: the instance has

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -147,13 +146,12 @@ func (c *checks) instanceMismatch(j *record.Job) string {
 	// After a failed deploy or rollback, each instance stays on the deploy that it runs.
 	failed := c.w.journal.deploy(j.Key, j.Deploy).State != deploySucceeded ||
 		c.w.journal.deploy(j.Key, j.LastDeploy).State == deployFailed
-	// So does an instance whose failures update.failures has tolerated, if the deploy's result says so.
-	mayBeOld := failed || strings.Contains(c.w.journal.deploy(j.Key, j.Deploy).Reason, "it still runs deploy")
 	if diff := c.coverageMismatch(j); diff != "" {
 		return diff
 	}
 	for _, i := range instancesOf(j)[:wanted] {
 		list := c.w.journal.live.slots[slot{j.Key, i}]
+		mayBeOld := failed || c.isTolerated(slot{j.Key, i}, c.w.journal.deploy(j.Key, j.Deploy))
 		switch {
 		case len(list) != 1 && !(stuck && len(list) == 2): // the new one may wait forever
 			return fmt.Sprintf("%s wants %d instances, and instance %d has %d tasks", j.Key, wanted, i, len(list))
