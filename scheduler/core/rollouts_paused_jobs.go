@@ -62,7 +62,7 @@ func (ro *rollouts) resumeRollout(j *job) {
 	}
 	ro.resetDeadlines(r)
 	rec := ro.editRollout(r)
-	rec.MaxStable, rec.StableAt, rec.FirstStableAt = 0, 0, 0
+	rec.MaxStable, rec.StableAt, rec.FirstStableAt, rec.GateAt = 0, 0, 0, 0
 	if rec.Phase != phaseRollingBack && !rec.IsBefore() {
 		rec.MaxStable = uint32(r.step(int(j.rec.Instances)).Before())
 		ro.setPhase(r, phaseMoving)
@@ -87,6 +87,9 @@ func (ro *rollouts) pauseDeploy(r *rollout, reason, failure string) {
 func (ro *rollouts) resumeDeploy(r *rollout, by string) {
 	rec := ro.editRollout(r)
 	rec.Paused, rec.PauseReason, rec.PausedAt = false, "", 0
+	if len(rec.Failures) > 0 { // an instance that was out of retries has not interrupted the bake
+		rec.StableAt = 0
+	}
 	rec.Failures, rec.StepFailures = nil, 0
 	rec.SidecarFailures = nil
 	rec.LostAgents = 0
