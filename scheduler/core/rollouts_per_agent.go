@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -76,6 +77,10 @@ func (ro *rollouts) awaitAgents(r *rollout) {
 	case r.rec.Phase == phaseRollingBack:
 		ro.checkRollbackDeadline(r, int(r.job.rec.Instances))
 	case !ro.mesos.subscribed, ro.checkHeld(r) != "":
+	case ro.mesos.listed && r.rec.StableAt != 0: // its step was complete, so the wait for agents begins only now
+		ro.restartStep(r, 0)
+		ro.editRollout(r).StableAt = 0
+		ro.touch(r.job)
 	case due > ro.now:
 		ro.touchAt(r.job, due)
 	default:
@@ -131,11 +136,25 @@ func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
 	}
 	for _, instance := range blocked {
 		rec.Skipped[instance] = true
+		ro.stopOutdatedAway(j, instance)
 	}
 	rec.ProgressAt, rec.FirstStableAt = ro.now, 0
 	ro.emitDeploy(j, r.deploy, "deploy.progressed",
 		"the deploy goes on without some agents: "+ro.describeBlocked(j, blocked))
 	ro.touch(j)
+}
+
+// stopOutdatedAway stops the unreachable tasks of other versions than the job's, for a per-agent instance that a deploy
+// or rollback goes on without. Nothing else would update it when its agent returns.
+func (ro *rollouts) stopOutdatedAway(j *job, number uint32) {
+	s, next := j.slot(number), j.target().class.version()
+	isOutdated := func(t *task) bool {
+		return s.agent != "" && t.rec.State == taskUnreachable && t.class.version() != next
+	}
+	for t := s.find(isOutdated); t != nil; t = s.find(isOutdated) {
+		stop := reconcile.Stop{Task: t.rec.Id, Cause: reconcile.Update, Successor: next}
+		ro.services.applyStop(stop, ro.services.describeStop(stop))
+	}
 }
 
 // describeBlocked says what is wrong with the agents of some instances.

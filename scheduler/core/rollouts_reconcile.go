@@ -46,6 +46,9 @@ func (ro *rollouts) phaseOf(j *job) phase {
 		return phase{instances: n, next: r.deploy.class, rest: reconcile.Paused}
 	default:
 		step := r.step(n)
+		if step.IsCanary && j.isPerAgent() { // an earlier canary may have returned with its agent
+			ro.enrolMoved(r, n)
+		}
 		return phase{instances: n, next: r.deploy.class, members: r.members(step), rest: reconcile.Later,
 			batch: max(step.Target()-step.Before(), 1), isCanary: step.IsCanary, toleratesFailures: r.toleratesFailures(n)}
 	}

@@ -166,6 +166,9 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 			reason += ", except where an agent prevents that: " + blocked
 			warnings = []string{"not all instances are back: " + blocked}
 		}
+		for _, number := range behind {
+			ro.stopOutdatedAway(r.job, number)
+		}
 		dataWarnings := ro.dataWarnings(r.deploy, prev)
 		reason = strings.Join(append([]string{reason}, dataWarnings...), "; ")
 		ro.recordRollbackWarnings(r.deploy, slices.Concat(dataWarnings, warnings))

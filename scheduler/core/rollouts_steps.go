@@ -223,7 +223,9 @@ func (ro *rollouts) completeStep(r *rollout, n int, last bool) {
 		ro.succeed(r, n)
 		return
 	}
-	ro.enrolMoved(r, n)
+	if r.policy.Step(r.rec.Step+1, n).IsCanary {
+		ro.enrolMoved(r, n)
+	}
 	rec := ro.editRollout(r)
 	rec.Step++
 	rec.StepAt, rec.ProgressAt = ro.now, ro.now
@@ -237,17 +239,19 @@ func (ro *rollouts) completeStep(r *rollout, n int, last bool) {
 	ro.touch(r.job) // start the next deploy step immediately
 }
 
-// enrolMoved makes the next canary step count the instances beyond this one that are on its version already, as after
-// a scale or the return of an agent.
+// enrolMoved makes canary steps count the instances beyond the current one that have moved to its version already, as
+// after a scale or the return of an agent.
 func (ro *rollouts) enrolMoved(r *rollout, n int) {
-	if !r.policy.Step(r.rec.Step+1, n).IsCanary {
-		return
-	}
-	members := r.members(r.step(n))
+	members, version := r.members(r.step(n)), r.deploy.class.version()
 	for position := range n {
 		number := r.job.rec.InstanceAt(position)
 		i, isListed := slices.BinarySearch(r.rec.Early, number)
-		if !isListed && !members.Has(position) && r.job.slot(number).onVersion(r.deploy.class.version()) != nil {
+		if isListed || members.Has(position) {
+			continue
+		}
+		s := r.job.slot(number)
+		t := s.onVersion(version)
+		if hasMoved := t != nil && t.launched() || s.state().Committed == version; hasMoved {
 			ro.editRollout(r).Early = slices.Insert(slices.Clone(r.rec.Early), i, number)
 		}
 	}
@@ -302,6 +306,11 @@ func (ro *rollouts) reopenStep(r *rollout, step steps.Step, stable int) {
 			return
 		}
 	}
+	ro.restartStep(r, stable)
+}
+
+// restartStep gives a deploy step with a number of stable instances its whole deadline again.
+func (ro *rollouts) restartStep(r *rollout, stable int) {
 	rec := ro.editRollout(r)
 	rec.FirstStableAt, rec.GateAt = 0, 0
 	rec.ProgressAt, rec.MaxStable = ro.now, uint32(stable)
