@@ -39,12 +39,17 @@ func (sv *services) upgradeAll() {
 	}
 }
 
+// releasedRollback ends the reason of a deploy of a514cb21 whose rollback is complete. If update.before had not
+// succeeded, nothing else says that the rollback has undone an earlier deploy.
+const releasedRollback = "; the instances are back on deploy "
+
 // upgradeInstances brings the records of a service's instances up to date.
 func (sv *services) upgradeInstances(j *job) {
 	for _, d := range j.deploys {
 		isComplete := d.rec.Number == j.rec.Stable || d.rec.State == deploySucceeded || d.isUndone()
-		hasSettled := isComplete && j.rec.Stable != 0 && !d.rec.AwaitsBefore()
-		if hasSettled && d.class.generation > j.rec.SettledThrough {
+		isBack := d.rec.AwaitsBefore() && strings.Contains(d.rec.Reason, releasedRollback)
+		hasSettled := isBack || isComplete && !d.rec.AwaitsBefore()
+		if hasSettled && j.rec.Stable != 0 && d.class.generation > j.rec.SettledThrough {
 			sv.settleThrough(j, d.class.version())
 		}
 	}
@@ -110,7 +115,9 @@ func (t *task) pastEvents() (events []instance.Event) {
 	if isActive && !isTarget && j.isRollingBack() { // the last leader chose to keep it
 		events = append(events, instance.Stays{On: version, Basis: instance.AwaitsRollback})
 	}
-	if !isActive {
+	isBlueGreen := t.class.spec.Update.Strategy == api.StrategyBlueGreen
+	wasWithheld := isBlueGreen && !isTarget && j.rec.Stable != 0 && version > j.stableVersion()
+	if !isActive && !wasWithheld {
 		events = append(events, t.departure()...)
 	}
 	if t.live() {
