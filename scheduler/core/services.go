@@ -69,7 +69,9 @@ func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	t := sv.taskByID[stop.Task]
 	sv.editTask(t).Successor = uint32(stop.Successor)
 	sv.tasks.stop(t, reason)
-	if stop.Agent != "" {
+	if stop.Cause == reconcile.Yields {
+		sv.keepPlaceFor(sv.taskByID[stop.Other], stop.Agent)
+	} else if stop.Agent != "" {
 		sv.keepPlace(t, stop.Agent)
 	}
 	if stop.Cause == reconcile.MoveCancelled {

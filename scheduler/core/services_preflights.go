@@ -100,8 +100,9 @@ func (sv *services) hasImages(old *task, next *class, agent string) bool {
 	if t := s.onVersion(next.version()); t != nil && t != old && t.launched() {
 		return sv.hasPulled(t.rec.Agent, next, s)
 	}
-	mayGoElsewhere := !old.isPinned() && !prefersSameAgents(old.class, next)
-	return !mayGoElsewhere && sv.hasPulled(cmp.Or(agent, old.rec.Agent), next, s)
+	agent = cmp.Or(agent, old.rec.Agent)
+	mayGoElsewhere := !old.isPinned() && (!prefersSameAgents(old.class, next) || sv.placer.Avoids(agent))
+	return !mayGoElsewhere && sv.hasPulled(agent, next, s)
 }
 
 func prefersSameAgents(a, b *class) bool {

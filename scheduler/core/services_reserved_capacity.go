@@ -16,17 +16,34 @@ import (
 // keepPlace records the agent that the stop of a task has counted on.
 func (sv *services) keepPlace(old *task, agent string) {
 	sv.editTask(old).HeldAgent = record.Optional(agent)
+	next := old.job.slot(old.rec.Instance).newest()
+	if next != nil && !next.launched() && next.class.spec.NeedsImages() { // the stop may rely on that agent's images
+		sv.editTask(next).Home = record.Optional(agent)
+	}
 	place := sv.addPlace(old, agent)
 	sv.placer.Keep(old.job.siblings, sv.placesOf(old.job, old.rec.Instance, place))
 }
 
+// keepPlaceFor keeps an agent for a pending task that another has yielded to, whose own replacement would take it.
+func (sv *services) keepPlaceFor(pending *task, agent string) {
+	j, number := pending.job, pending.rec.Instance
+	place := &record.KeptPlace{Task: pending.rec.Id, Deploy: pending.rec.Deploy, Agent: agent, NextAgent: agent,
+		StopAt: sv.now, EndedAt: sv.now}
+	sv.recordPlace(j, number, place)
+	sv.placer.Keep(j.siblings, sv.placesOf(j, number, place))
+}
+
 // addPlace adds the place of a task to the record of its instance.
 func (s *state) addPlace(t *task, nextAgent string) *record.KeptPlace {
-	j, number := t.job, t.rec.Instance
 	place := &record.KeptPlace{Task: t.rec.Id, Deploy: t.rec.Deploy, Agent: t.rec.Agent, NextAgent: nextAgent,
 		IsRestart: t.wasRestarted(), StopAt: t.rec.StopAt, EndedAt: t.rec.EndedAt}
+	s.recordPlace(t.job, t.rec.Instance, place)
+	return place
+}
+
+func (s *state) recordPlace(j *job, number uint32, place *record.KeptPlace) {
 	isRepeated := func(p *record.KeptPlace) bool {
-		return p.Deploy == place.Deploy && p.Agent == place.Agent && p.NextAgent == nextAgent
+		return p.Deploy == place.Deploy && p.Agent == place.Agent && p.NextAgent == place.NextAgent
 	}
 	s.editInstance(j, number, func(rec *record.Instance) {
 		rec.Places = append(slices.DeleteFunc(rec.Places, isRepeated), place)
@@ -34,7 +51,6 @@ func (s *state) addPlace(t *task, nextAgent string) *record.KeptPlace {
 	if !slices.Contains(j.displaced, number) {
 		j.displaced = append(j.displaced, number)
 	}
-	return place
 }
 
 // keepOnly drops all places of an instance but some.

@@ -91,6 +91,8 @@ func (t *task) homeAgent() string {
 	switch {
 	case !t.class.spec.NeedsImages(), t.rec.Moves && t.stopping(): // a move must not end where it began
 		return ""
+	case hasPulled && t.stopping() && t.rec.GetHeldAgent() != "": // the stop has counted on that agent
+		return t.rec.GetHeldAgent()
 	case hasPulled && t.agentToAvoid() == "" && mayReturn:
 		return t.rec.Agent
 	case t.rec.GetHome() != t.rec.Agent:

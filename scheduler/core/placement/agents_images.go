@@ -124,6 +124,12 @@ func (p *Placer) LacksContainerizer(c api.Containerizer) bool {
 	})
 }
 
+// Avoids reports whether tasks go to any other agent first, even one without their images.
+func (p *Placer) Avoids(agentID string) bool {
+	a := p.agents[agentID]
+	return a != nil && aversionOf(nil, a) != 0
+}
+
 // agentWithImage returns the agent that has a task's image, nil if the task does not fit there now.
 func (p *Placer) agentWithImage(cl *Class, id string) *agent {
 	if a := p.agents[id]; a != nil && len(a.offers) > 0 && aversionOf(nil, a) == 0 && cl.rejects(a) == fits {

@@ -19,7 +19,7 @@ type Stop struct {
 	Successor Version
 	// Other is the task that the cause refers to, or "".
 	Other string
-	// Agent is where the successor has capacity, or "". The caller keeps that place for it.
+	// Agent is where the successor has capacity, or Other if the task yields. The caller keeps that place, unless "".
 	Agent string
 }
 

@@ -50,7 +50,7 @@ func (r *reconciler) reclaim(owner *instance, spare, pending *Task) {
 	if pending == nil || spare == nil || !r.placement.NeedsCapacity(pending.ID, spare.ID) {
 		return
 	}
-	if r.placement.CheckStop(spare.ID, pending.Version).Agent != "" {
-		r.stop(owner, spare, Stop{Cause: Yields, Other: pending.ID})
+	if agent := r.placement.CheckStop(spare.ID, pending.Version).Agent; agent != "" {
+		r.stop(owner, spare, Stop{Cause: Yields, Other: pending.ID, Agent: agent})
 	}
 }
