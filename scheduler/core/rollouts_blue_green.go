@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -45,7 +46,9 @@ func (ro *rollouts) countOldSet(r *rollout) (ready, needed int) {
 func (ro *rollouts) countRecovering(r *rollout) (unready, restarting int) {
 	version := r.deploy.class.version()
 	for instance := range r.job.rec.Instances {
-		switch t := r.job.slot(instance).onVersion(version); {
+		s := r.job.slot(instance)
+		established := s.find(func(t *task) bool { return t.class.version() == version && t.isEstablished() })
+		switch t := cmp.Or(established, s.onVersion(version)); {
 		case t == nil:
 			restarting++
 		case r.job.isReadyOn(instance, version), ro.services.countsAsBroken(t):

@@ -126,7 +126,9 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	if target.rec.State == deploySucceeded && !target.class.isStateful() { // with volumes, it would never start
 		goal.Next = target.class.version()
 	}
-	switch incumbent, other := s.incumbent(), s.onOtherVersion(target.class.version()); {
+	other := s.onOtherVersion(target.class.version())
+	keepsOther := other != nil && (other.launched() || state.Served != reconcile.None) // a new instance loses nothing
+	switch incumbent := s.incumbent(); {
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
 	case target.rec.State == deploySuperseded:
@@ -135,7 +137,7 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 		} else {
 			goal.Current = j.ifRestartable(old)
 		}
-	case other != nil:
+	case keepsOther:
 		goal.Current = other.class.version()
 	case s.newest() != nil && state.InRollback() != reconcile.None: // a failed rollback has left its task
 		goal.Current = j.ifRestartable(state.InRollback())
@@ -163,7 +165,8 @@ func (j *job) hasFailedRollback() bool {
 // returns nil if the instance has to wait for that.
 func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 	r := j.rollout
-	if s.agent == "" && r.adds(position) && s.onOtherVersion(r.deploy.class.version()) == nil {
+	isNew := s.state().Served == reconcile.None && s.onOtherVersion(r.deploy.class.version()) == nil
+	if s.agent == "" && isNew && r.adds(position) {
 		return nil
 	}
 	old := j.classOf(s.state().BeforeItsTurn(j.stableVersion()))

@@ -47,7 +47,10 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 // placeFreedAt returns until when a pending task may have waited for the place of the one that it restarts.
 func (s *state) placeFreedAt(t *task) int64 {
 	slot := t.job.slot(t.rec.Instance)
-	if slot.ready(t.class.version()) != nil {
+	hasPlace := func(old *task) bool {
+		return old.class.version() == t.class.version() && (old.rec.Ready || old.rec.Exited && old.hasServed())
+	}
+	if slot.find(hasPlace) != nil {
 		return s.now
 	}
 	if state := slot.state(); state.Served == t.class.version() {

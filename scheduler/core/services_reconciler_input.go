@@ -14,15 +14,16 @@ const maxPacedInstances = 2 * maxInstanceChanges
 // snapshot builds the reconciler's input for a service. Its buffers are reused.
 type snapshot struct {
 	reconcile.Service
-	tasks []reconcile.Task
-	paced int // how many more empty or surplus instances it takes
+	tasks      []reconcile.Task
+	hasRestart bool // an instance is about to get its only task
+	paced      int  // how many more empty or surplus instances it takes
 }
 
 // takeSnapshot returns the goals and tasks of the instances that may need something. It is valid until the next call.
 func (sv *services) takeSnapshot(j *job, p *phase) reconcile.Service {
 	snap := &sv.snapshot
 	snap.Service = reconcile.Service{Instances: snap.Instances[:0], PerAgent: j.roster != nil, IsCanary: p.isCanary}
-	snap.tasks = snap.tasks[:0]
+	snap.tasks, snap.hasRestart = snap.tasks[:0], false
 	snap.paced = maxPacedInstances
 	pauseEnd := sv.pauseEnd(j.pace.pause)
 	if pauseEnd != 0 {
@@ -88,6 +89,9 @@ func (sv *services) addWanted(j *job, p *phase) {
 		default:
 			s := j.slot(instance)
 			in := reconcile.Instance{Number: instance, Goal: sv.goalOf(j, p, position)}
+			if len(s.live) == 0 && in.Upcoming() != reconcile.None {
+				snap.hasRestart, j.restartsAt = true, sv.now
+			}
 			if p.next != nil && sv.isGivenUp(j.rollout, p, instance) {
 				in.IsGivenUp = true
 				givenUp++
@@ -131,7 +135,7 @@ type settledTest struct {
 }
 
 func (sv *services) settledTest(j *job, p *phase) settledTest {
-	hasLeftovers := j.target().rec.State == deploySuperseded || j.hasFailedRollback()
+	hasLeftovers := j.target().rec.State == deploySuperseded || j.latest().rec.State == deployFailed
 	return settledTest{phase: p, hasWithheldSet: j.hasWithheldSet(),
 		startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
 		stoppingStays: !sv.placer.HasAbsentAgents()}

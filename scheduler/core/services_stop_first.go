@@ -38,6 +38,10 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free, or an agent returns
 		return reconcile.Verdict{Obstacle: obstacle}
 	}
+	if isElsewhere := agent != "" && agent != old.rec.Agent; isElsewhere && sv.isRestartQueued(old, next) {
+		sv.touchAt(j, sv.now+listPoll)
+		return reconcile.Verdict{IsDeferred: true}
+	}
 	dependencies := sv.checkDependencies(old, next, agent)
 	if dependencies.Obstacle != "" {
 		return dependencies
@@ -53,11 +57,18 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 	return reconcile.Verdict{Agent: agent}
 }
 
+// isRestartQueued reports whether another instance has just lost its task, and may still take capacity that seems free.
+func (sv *services) isRestartQueued(old *task, next *class) bool {
+	isRecent := sv.now < old.job.restartsAt+capacityWait
+	return sv.snapshot.hasRestart || isRecent && old.Class().Queued()+next.placing.Queued() > 0
+}
+
 // CanRun implements reconcile.Placement.
 func (sv *services) CanRun(id string, version reconcile.Version) bool {
 	j := sv.taskByID[id].job
 	awaitsFirstList := !sv.mesos.listed && sv.now < sv.leader.GetElectedAt()+maxListWait
-	canRun := !awaitsFirstList && sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
+	awaitsList := awaitsFirstList || sv.mesos.listed && !sv.placer.KnowsSizes() // the last one had no agent
+	canRun := !awaitsList && sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
 	if !canRun {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent joins
 	}
@@ -107,7 +118,8 @@ func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 // if its spec is known to work.
 func (sv *services) isFailing(t *task) bool {
 	j := t.job
-	if t.rec.QuickFailures == 0 || t.rec.FollowsLoss {
+	hasFailedInDeploy := t.countsForDeploy() && j.rollout.rec.Failures[t.rec.Instance] > 0 // even before a pause
+	if followsCrash := t.rec.QuickFailures > 0 && !t.rec.FollowsLoss; !followsCrash && !hasFailedInDeploy {
 		return false
 	}
 	stable := j.deploy(j.rec.Stable)

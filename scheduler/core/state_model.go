@@ -30,6 +30,7 @@ type job struct {
 	deploys    []*deploy // retained deploys, by number
 	slots      []*slot   // of a service, by instance number
 	stopWait   string    // see services.applyWait
+	restartsAt int64     // when an instance last lacked a task that it should have; see isRestartQueued
 	displaced  []uint32  // instances for which places are kept
 	absent     absentCount
 	summaries  []slotSummary // by instance

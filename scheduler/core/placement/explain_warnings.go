@@ -66,9 +66,13 @@ func (p *Placer) misspellingHint(cl *Class) string {
 // FitsIdleAgent reports whether some agent could run a class if it were idle, and not held. That is assumed while the
 // size of none is known.
 func (p *Placer) FitsIdleAgent(cl *Class) bool {
-	isSized := func(a *agent) bool { return a.total != Amounts{} }
 	suffices := func(a *agent) bool { return a.total.covers(cl.need) && cl.meets(a) }
-	return !slices.ContainsFunc(p.all, isSized) || slices.ContainsFunc(p.all, suffices)
+	return !p.KnowsSizes() || slices.ContainsFunc(p.all, suffices)
+}
+
+// KnowsSizes reports whether the total resources of any agent are known.
+func (p *Placer) KnowsSizes() bool {
+	return slices.ContainsFunc(p.all, func(a *agent) bool { return a.total != Amounts{} })
 }
 
 // FirstOversized returns the index of the first of some requests that no known agent of a class can meet, even when

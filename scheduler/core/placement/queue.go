@@ -209,6 +209,9 @@ func (p *Placer) KeepAge(t Task, age uint64) {
 	}
 }
 
+// Queued returns how many tasks of the class are queued.
+func (cl *Class) Queued() int { return cl.queued }
+
 // Queued returns the number of queued tasks.
 func (p *Placer) Queued() int { return p.queued }
 

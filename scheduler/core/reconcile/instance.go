@@ -31,8 +31,8 @@ func (g Goal) wants(v Version) bool { return v == g.Current || v == g.Next || v 
 
 func (g Goal) isOutdated() bool { return g.Next != None && g.Next != g.Current }
 
-// upcoming returns the version that an instance without tasks starts on, or None.
-func (g Goal) upcoming() Version {
+// Upcoming returns the version that an instance without tasks starts on, or None.
+func (g Goal) Upcoming() Version {
 	if g.Turn == Now {
 		return cmp.Or(g.Current, g.Next)
 	}
@@ -62,7 +62,7 @@ func (in *instance) incumbent() *Task {
 	established := find(in.Tasks, func(t *Task) bool { return t.Version == in.Current && t.isEstablished() })
 	newest := in.newest(in.Current)
 	unreachable := find(in.Tasks, func(t *Task) bool {
-		return t.Version == in.Current && t.State == Unreachable && !t.IsStopping && newest.State == Pending
+		return t.Version == in.Current && t.State == Unreachable && (newest.State == Pending || newest.IsBroken)
 	})
 	return cmp.Or(in.ready(in.Current), established, unreachable, newest)
 }

@@ -93,7 +93,7 @@ func (r *reconciler) stopUnwanted(in *instance) {
 		case replacement != nil:
 			r.stop(in, t, Stop{Cause: Replaced, Successor: replacement.Version, Other: replacement.ID})
 		case !in.wants(t.Version):
-			r.stop(in, t, Stop{Cause: Obsolete, Successor: in.upcoming()})
+			r.stop(in, t, Stop{Cause: Obsolete, Successor: in.Upcoming()})
 		case in.isDuplicate(i):
 			r.stop(in, t, Stop{Cause: Redundant})
 		case r.blocksRestart(in, t):
