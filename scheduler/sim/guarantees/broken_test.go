@@ -57,7 +57,7 @@ func (w *world) checkRetry(t *task) {
 	}
 	isUnused := func(a *agent) bool { return a.isUsable() && !a.wasUsed }
 	if slices.ContainsFunc(t.agent.victims, isLastAttempt) && !w.service.isPinned() &&
-		count(w.agents, isUnused) > count(w.tasks, (*task).isPending) {
+		count(w.agents, isUnused) > count(w.tasks, (*task).isPending)+count(w.tasks, w.keepsOtherAgent) {
 		w.fail(violation{10, "a retry returns to a broken agent although another is idle"})
 	}
 }

@@ -30,10 +30,19 @@ func (w *world) hasCapacity(instance uint32) bool {
 	return slices.ContainsFunc(w.agents, func(a *agent) bool { return w.isFree(a) && !w.isReserved(a) })
 }
 
-// hasSpareCapacity is like hasCapacity, but leaves an agent to another instance that waits for the end of its backoff.
+// hasSpareCapacity is like hasCapacity, but leaves an agent to another instance that waits for the end of its backoff,
+// or of its old task.
 func (w *world) hasSpareCapacity(instance uint32) bool {
-	isWaiting := func(t *task) bool { return t.Instance != instance && t.Host == "" && w.isCrashing(t) }
+	isWaiting := func(t *task) bool {
+		return t.Instance != instance && (t.Host == "" && w.isCrashing(t) || w.keepsOtherAgent(t))
+	}
 	return w.hasCapacity(instance) && (w.service.isPinned() || count(w.agents, w.isIdle) > count(w.tasks, isWaiting))
+}
+
+// keepsOtherAgent reports whether a task was stopped first, and another agent than its own is kept for its instance.
+func (w *world) keepsOtherAgent(t *task) bool {
+	isElsewhere := t.GetHeldAgent() != "" && t.GetHeldAgent() != t.Agent
+	return t.isLaunched() && t.isStopping() && isElsewhere && !w.hasTask(t.Instance, (*task).isActive)
 }
 
 // isReserved reports whether an agent belongs to an instance that cannot move.
@@ -83,11 +92,17 @@ func (w *world) agentsToDeploy(n int) int {
 	case w.service.isPerAgent:
 		return n
 	case w.phase.isBlueGreen:
-		return 2 * n
+		return 2*n + count(w.tasks, w.isReplacement)
 	case w.maxUnavailable() == 0, w.minAvailable() >= w.size(), w.hasOnlyCrashed(w.target()) && !w.stopsFirst():
-		return n + 1
+		return n + 1 + count(w.tasks, w.isReplacement)
 	}
 	return n
+}
+
+// isReplacement reports whether a task takes an agent as the replacement of another of its deploy.
+func (w *world) isReplacement(t *task) bool {
+	isEarlier := func(o *task) bool { return o.Deploy == t.Deploy && o.Attempt < t.Attempt && o.isPlaced() }
+	return t.isPlaced() && w.hasTask(t.Instance, isEarlier)
 }
 
 func (w *world) hasOnlyCrashed(v version) bool {
@@ -118,7 +133,7 @@ func (w *world) deployFits() bool {
 	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
 	awaited := w.size()
 	for i := range w.wanted {
-		if w.isStarved(i) && w.isOptional(i) && !w.hasTask(i, (*task).isCutOff) {
+		if w.isStarved(i) && w.isOptional(i) && !w.latest().hadPlace[i] && !w.hasTask(i, (*task).isCutOff) {
 			awaited--
 		}
 	}

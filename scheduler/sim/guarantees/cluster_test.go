@@ -185,6 +185,15 @@ func find[T any](all []*T, matches func(*T) bool) *T {
 	return nil
 }
 
+func filter[T any](all []T, matches func(T) bool) (some []T) {
+	for _, v := range all {
+		if matches(v) {
+			some = append(some, v)
+		}
+	}
+	return some
+}
+
 func count[T any](all []T, matches func(T) bool) (n int) {
 	for _, v := range all {
 		if matches(v) {

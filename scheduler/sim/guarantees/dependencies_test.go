@@ -120,11 +120,13 @@ func (w *world) checkStopInOutage(t *task) {
 	}
 }
 
-// pullImage gives an agent the image of a process, and checks that no stop has relied on a registry that is down.
+// pullImage gives an agent the image of a process, and checks that no stop has relied on a registry that is down. An
+// attempt elsewhere costs nothing while the old task still has its place.
 func (w *world) pullImage(p *process) {
 	if p.task != nil && w.dependency.needsCache[p.task.Instance] {
 		w.dependency.needsCache[p.task.Instance] = false
-		if w.downFor(preflight.Registry) > 0 && !p.agent.hasImage[p.version] {
+		isEarly := w.hasTask(p.task.Instance, func(old *task) bool { return old != p.task && old.hasProcess() })
+		if w.downFor(preflight.Registry) > 0 && !p.agent.hasImage[p.version] && !isEarly {
 			w.fail(violation{12, "a task is stopped first while its replacement cannot get its image"})
 		}
 	}
@@ -161,10 +163,13 @@ func (w *world) observeRescue() {
 	}
 	remains := func(t *task) bool { return !d.owns(t) && t.isActive() }
 	isLeaving := func(t *task) bool { return !d.owns(t) && t.isStopping() && !t.wasStopping }
-	if slices.ContainsFunc(w.tasks, remains) {
-		d.isRescue = !slices.ContainsFunc(w.tasks, func(t *task) bool { return remains(t) && (t.Ready || t.Proven) })
-	} else if slices.ContainsFunc(w.tasks, isLeaving) {
-		d.isRescue = !slices.ContainsFunc(w.tasks, func(t *task) bool { return isLeaving(t) && t.wasReady })
+	if old := filter(w.tasks, remains); len(old) > 0 {
+		d.isRescue = !slices.ContainsFunc(old, func(t *task) bool { return t.Ready || t.Proven })
+		d.mayBeRescue = count(old, (*task).isUnreachable) == len(old)
+	} else if old := filter(w.tasks, isLeaving); len(old) > 0 {
+		ready := count(old, func(t *task) bool { return t.wasReady })
+		d.isRescue = ready < len(old)
+		d.mayBeRescue = ready > 0 && d.isRescue || d.mayBeRescue && ready == 0
 	}
 }
 

@@ -1,6 +1,10 @@
 package guarantees
 
-import "github.com/perigee-sched/perigee/scheduler/core"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
 
 func deployFailingMigration(w *world) {
 	w.deployNext(true)
@@ -11,7 +15,7 @@ func deployFailingMigration(w *world) {
 func deployCount(w *world) {
 	n := max(w.size(), w.file.instances) + 1
 	w.file.instances = n
-	w.latest().sizeBefore = 0
+	w.latest().restoresSize = false
 	w.recounted = w.file.version
 	w.scale = nil
 	w.deployFile()
@@ -64,10 +68,15 @@ func (w *world) condemn() {
 // deploySlow deploys a version whose every task takes most of the deadline to start. Old tasks take their time, too.
 func deploySlow(w *world) {
 	w.slow = w.file.version + 1
+	w.mayFail[w.slow] = w.skipsHealth() // its tasks would serve too early, and turn unready
 	w.deployNext(false)
 	w.run(quietTime)
 	w.idle(8 * w.deadline)
 	w.slow = noVersion
+	isStarting := func(t *task) bool { return t.isRunning() && !t.process.hasStarted }
+	if slices.ContainsFunc(w.tasks, isStarting) {
+		w.idle(w.deadline)
+	}
 }
 
 func bounce(w *world) { w.attempt(core.Bounce{Job: serviceKey, Incremental: true}) }

@@ -182,7 +182,7 @@ func scaleUp(w *world) {
 }
 
 func scaleToOne(w *world) {
-	isPlaced := w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending)
+	isPlaced := w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending) && !w.hasTask(0, (*task).isCutOff)
 	hasRoom := w.hasSpareCapacity(0) && !slices.ContainsFunc(w.tasks, (*task).isStopping)
 	canStart := isPlaced || hasRoom
 	mustServe := !w.service.hasVolumes && firstEndpoint(w) != nil && !w.isServed(0) && canStart

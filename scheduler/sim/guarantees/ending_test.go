@@ -14,13 +14,7 @@ func (w *world) finish() {
 	w.finishStops()
 	w.deliver()
 	w.cure(killsAgent)
-	size := w.size()
-	if w.scale != nil {
-		size = w.scale.from
-	}
-	if w.stopsFirst() && size <= w.availability { // it could spare no instance
-		w.scaleTo(initialInstances)
-	}
+	w.ensureSpareInstance()
 	w.repairCluster()
 	w.release()
 	if w.needsFix() {
@@ -38,12 +32,26 @@ func (w *world) finish() {
 		w.settle()
 		w.passHolds()
 	}
+	if w.rollout != nil { // a rollback may have restored a lower count
+		w.ensureSpareInstance()
+	}
 	w.repairCluster() // a deploy may have grown the service after its update.before
 	w.await(w.unfinished)
 	if !w.skipsUntil.IsZero() {
 		w.checkReadinessApplies()
 	}
 	w.traceState()
+}
+
+// ensureSpareInstance scales a service up if it has to stop tasks first, and its availability allows that for none.
+func (w *world) ensureSpareInstance() {
+	size := w.size()
+	if w.scale != nil {
+		size = w.scale.from
+	}
+	if w.stopsFirst() && size <= w.availability {
+		w.scaleTo(initialInstances)
+	}
 }
 
 // repairCluster returns all agents to the service, and adds those that it lacks for a deploy.

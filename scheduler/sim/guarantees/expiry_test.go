@@ -50,7 +50,8 @@ func passMonth(w *world) {
 	w.expireRecords()
 	isAway := func(a *agent) bool { return (a.isLost || a.isDrained) && w.neverReplaces() }
 	isToBlame := func(t *task) bool { return t.Deploy == w.job.Deploy && t.failsCheck() }
-	isHopeless := w.isTooLarge(w.target()) && !w.stopsFirst()
+	holdsUpStep := func(t *task) bool { return t.isCutOff() && w.rollout != nil && w.isInStep(t.Instance) }
+	isHopeless := w.isTooLarge(w.target()) && !w.stopsFirst() && !slices.ContainsFunc(w.tasks, holdsUpStep)
 	awaitsAgent := slices.ContainsFunc(w.agents, isAway) && !slices.ContainsFunc(w.tasks, isToBlame) && !isHopeless
 	mayWait := isSuspended(w.rollout) || w.rollout.GetPhase() == atPromotion || awaitsAgent
 	hasNoDeadline := w.rollout.GetPhase() == migrating // its executor enforces the timeout

@@ -24,9 +24,11 @@ func (w *world) remember() {
 		}
 		in.isResuming = in.isResuming || w.job.Paused
 		if !w.job.HasInstance(i) {
-			in.readyOn = noVersion
+			in.readyOn, in.lastCrashed = noVersion, nil
+			w.latest().hadRoom[i] = false
+			w.forgetFailuresOfAgent(i)
 		}
-		if !w.phase.isBlueGreen && !w.job.HasInstance(i) {
+		if !w.phase.isBlueGreen && !w.job.HasInstance(i) && !w.isServed(i) {
 			in.isAdded = true
 			if !w.service.isPerAgent { // whose instances return with their agents
 				in.lastServed = noVersion
@@ -35,6 +37,14 @@ func (w *world) remember() {
 		if w.hasSets() && endpoint != nil { // a set has the traffic as a whole
 			in.lastServed = endpoint.version
 		}
+	}
+}
+
+// forgetFailuresOfAgent drops the failures of a per-agent instance that is gone. Its number may go to another agent.
+func (w *world) forgetFailuresOfAgent(instance uint32) {
+	if d := w.latest(); w.service.isPerAgent && d.State == inProgress {
+		d.failuresOfGone += d.failures[instance]
+		d.failures[instance] = 0
 	}
 }
 
@@ -71,10 +81,15 @@ func (w *world) rememberTask(t *task) {
 	if t.hasProcess() && !t.wasStopping {
 		w.latest().hadRoom[t.Instance] = true
 	}
+	if t.isPlaced() {
+		w.latest().hadPlace[t.Instance] = true
+	}
 	if d := w.latest(); d.isUndone && t.serves && t.Deploy < d.Number {
 		d.isSwitchedBack = true
 	}
-	isReturning := w.latest().State == rollingBack && t.version == w.target() && t.hasProcess() && !t.hasServed
+	isUndone := w.latest().State == rollingBack || w.latest().State == failed && w.latest().isUndone
+	isReturning := isUndone && t.version == w.target() && t.isActive() && !t.hasServed &&
+		(t.isRequested || !w.service.hasVolumes)
 	if isReturning && !w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isActive() }) {
 		in.returnedTo = t.version
 	}
@@ -86,12 +101,16 @@ func (w *world) rememberTask(t *task) {
 		t.hasOverlapped = w.hasTask(t.Instance, (*task).isPlaced)
 		t.wasAlone = !w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isLaunched() })
 	}
+	hasLackedRoom := t.isPending() && w.since(time.UnixMilli(max(t.CreatedAt, t.NotBefore))) >= quietTime
+	if hasLackedRoom && t.isStoppedFor(w.latest()) {
+		in.starvedFor = w.target()
+	}
 	t.isNew = false
 	if t.State.Terminal() {
 		in.lastEnded = t
 	}
 	if t.Ready && t.serves {
-		in.readyOn = t.version
+		in.readyOn, in.readyIn = t.version, t.Deploy
 		in.isResuming = false
 	}
 	if t.serves && !t.wasServing {

@@ -70,7 +70,7 @@ func (w *world) stalledRescue(t *task) *violation {
 	if !t.isCutOff() || !t.isActive() || !t.agent.isDrained || w.isExclusive(t) || !w.hasSpareCapacity(t.Instance) {
 		return nil
 	}
-	if w.hasTask(t.Instance, func(o *task) bool { return o != t }) {
+	if !w.wants(t.Instance) || w.hasTask(t.Instance, func(o *task) bool { return o != t }) {
 		return nil
 	}
 	return &violation{3, "a drain does not move a task from a lost agent"}

@@ -18,7 +18,7 @@ func (w *world) observe(writes []core.Write) {
 	w.rollout, _ = w.journal[rolloutKey].(*record.Rollout)
 	if previous.GetPaused() && w.rollout.GetDeploy() == previous.Deploy && !w.rollout.Paused {
 		clear(w.latest().failures[:]) // a resumed deploy gets its retries again
-		w.latest().lostAgents = 0
+		w.latest().lostAgents, w.latest().failuresOfGone = 0, 0
 	}
 	for _, write := range writes {
 		if j, ok := write.Record.(*record.Job); ok && j.Key == serviceKey {
@@ -65,7 +65,7 @@ func (w *world) observeJob(j *record.Job) {
 func (w *world) observeDeploy(rec *record.Deploy) {
 	if int(rec.Number) > len(w.deploys) {
 		w.deploys = append(w.deploys, &deploy{version: versionIn(rec.Spec), beganPaused: w.job.GetPaused(),
-			progressAt: w.now, sizeBefore: w.sizeAtRequest})
+			progressAt: w.now, sizeBefore: w.sizeAtRequest, restoresSize: w.wasSteady})
 	}
 	d := w.deploys[rec.Number-1]
 	d.Deploy = rec
@@ -99,6 +99,7 @@ func (w *world) observeTask(rec *record.Task) {
 	if t.agent == nil && t.Host != "" {
 		t.agent = w.agent(t.Host)
 		t.agent.wasUsed = true
+		w.observeOverlap(t)
 	}
 	if t.hasCrashed() {
 		w.checkBlame(t)
@@ -106,6 +107,13 @@ func (w *world) observeTask(rec *record.Task) {
 	}
 	if !w.isCrashing(t) {
 		w.changedAt = w.now
+	}
+}
+
+// observeOverlap notes a launch beside stopping tasks. It allows an overlap even if its process never starts.
+func (w *world) observeOverlap(launched *task) {
+	for _, t := range w.tasks {
+		t.hasOverlapped = t.hasOverlapped || t.Instance == launched.Instance && t.wasStopping && !launched.isNew
 	}
 }
 

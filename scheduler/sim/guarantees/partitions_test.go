@@ -163,7 +163,10 @@ func (w *world) presumeLost(t *task, rec *record.Task) {
 
 func (w *world) checkPresumedLost() {
 	for _, t := range w.presumedLost {
-		isReplacement := func(other *task) bool { return other.serves && other.version == t.version }
+		isReplacement := func(other *task) bool {
+			isOtherSet := w.phase.isBlueGreen && other.Deploy != t.Deploy
+			return other.serves && other.version == t.version && !isOtherSet
+		}
 		if !w.wants(t.Instance) || w.hasTask(t.Instance, isReplacement) {
 			w.fail(violation{partitionGuarantee, "an unreachable task outlasts its instance or its replacement"})
 		}
@@ -172,6 +175,19 @@ func (w *world) checkPresumedLost() {
 
 // isSpared reports whether giving up an unreachable task could cost an endpoint, and gain nothing.
 func (w *world) isSpared(t *task) bool {
-	isAway := func(a *agent) bool { return a.isLost || w.since(a.repairedAt) <= returnWait+quietTime }
-	return t.servedUntilCutOff && (w.isExclusive(t) || t.agent.hold != nil) && 2*count(w.agents, isAway) >= len(w.agents)
+	return t.servedUntilCutOff && (w.isExclusive(t) || t.agent.hold != nil) && w.mayBeMassOutage()
+}
+
+func (w *world) hasJustReturned(a *agent) bool { return w.since(a.repairedAt) <= returnWait+quietTime }
+
+func (w *world) mayBeMassOutage() bool {
+	isAway := func(a *agent) bool { return a.isLost || w.hasJustReturned(a) }
+	return 2*count(w.agents, isAway) >= len(w.agents)
+}
+
+// awaitsReturn reports whether the replacement of an instance's task waits, since agents return from a mass outage.
+func (w *world) awaitsReturn(instance uint32) bool {
+	mayReturn := func(t *task) bool { return t.Instance == instance }
+	return slices.ContainsFunc(w.presumedLost, mayReturn) && w.mayBeMassOutage() &&
+		slices.ContainsFunc(w.agents, w.hasJustReturned)
 }

@@ -54,7 +54,8 @@ func (w *world) await(check func() *violation) {
 func (w *world) timeoutFor(v *violation) time.Duration {
 	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].isUnfinishedMove()
 	isBroken := func(t *task) bool {
-		isOwnVersion := t.version == w.instances[t.Instance].readyOn
+		in := w.instances[t.Instance]
+		isOwnVersion := t.version == in.readyOn || in.isAdded && t.version == w.lastSuccessful()
 		isLeftOver := followsUnfinished && !isOwnVersion && t.CreatedAt < w.latest().CreatedAt
 		return t.failsCheck() && !isLeftOver && !t.hasServed
 	}
@@ -101,7 +102,8 @@ func (w *world) missingTask(i uint32) *violation {
 	}
 	hasRightTask := w.hasTask(i, func(t *task) bool {
 		wasBroken := isCrashLooping || in.starvedFor == t.version
-		takesOver := t.version == w.target() && (isVacated || wasBroken || w.stopsFirst())
+		mayMove := isVacated || wasBroken || w.stopsFirst() || w.isLeftBehind(i) || w.latest().isComplete()
+		takesOver := t.version == w.target() && mayMove
 		fallsBack := t.version == w.lastSuccessful() && (isVacated || w.isLeftBehind(i) || t.version == in.returnedTo)
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
@@ -119,10 +121,11 @@ func (w *world) missingTask(i uint32) *violation {
 
 // isLeftBehind reports whether a deploy has succeeded, or a rollback has ended, without an instance.
 func (w *world) isLeftBehind(i uint32) bool {
-	hasFailedRollback := slices.ContainsFunc(w.deploys, func(d *deploy) bool {
-		return d.isUndone && d.State == failed && d.version == w.instances[i].lastServed
-	})
 	served := w.instances[i].lastServed
+	hasFailedRollback := slices.ContainsFunc(w.deploys, func(d *deploy) bool {
+		isUndone := d.version == served || d.version > served && served != w.lastSuccessful()
+		return d.isUndone && d.State == failed && isUndone
+	})
 	wasSkipped := w.latest().State == succeeded && served != w.lastSuccessful()
 	return served < w.lastSuccessful() || wasSkipped || hasFailedRollback
 }
@@ -179,7 +182,8 @@ func (w *world) isLastEndpoint(t *task) bool {
 }
 
 func (w *world) stalledDeploy() *violation {
-	mayWait := isSuspended(w.rollout) || w.job.Paused || slices.ContainsFunc(w.tasks, w.isInTheWay)
+	holdsUp := func(t *task) bool { return w.isInTheWay(t) || w.awaitsReturn(t.Instance) }
+	mayWait := isSuspended(w.rollout) || w.job.Paused || slices.ContainsFunc(w.tasks, holdsUp)
 	if w.rollout == nil || mayWait || !w.isTolerable(w.target()) || !w.deployFits() {
 		return nil
 	}
@@ -187,6 +191,12 @@ func (w *world) stalledDeploy() *violation {
 		return w.isCrashing(t) && t.isPending() && w.isServed(t.Instance) && !w.hasSpareCapacity(t.Instance)
 	}
 	if slices.ContainsFunc(w.tasks, lacksRoom) { // no task makes way for one that has crashed
+		return nil
+	}
+	awaitsRetry := func(t *task) bool {
+		return w.latest().owns(t) && w.isCrashing(t) && t.NotBefore > w.now.UnixMilli() && !w.isGivenUp(t.Instance)
+	}
+	if slices.ContainsFunc(w.tasks, awaitsRetry) {
 		return nil
 	}
 	if w.latest().State == rollingBack && w.isHealthy(w.target()) {
@@ -221,7 +231,9 @@ func (w *world) overdueScale() *violation {
 	}
 	// An autoscaled service keeps its size until the autoscaler decides.
 	inSpec := must(api.ParseSpec(w.deploys[w.job.Deploy-1].Spec)).InitialInstances()
-	isReverted := w.service.isAutoscaled || slices.Contains([]int{w.scale.from, w.file.instances, inSpec}, w.size())
+	isRestored := func(d *deploy) bool { return d.isUndone && d.sizeBefore == w.size() }
+	isReverted := w.service.isAutoscaled || slices.ContainsFunc(w.deploys, isRestored) ||
+		slices.Contains([]int{w.scale.from, w.file.instances, inSpec}, w.size())
 	if isReverted && w.job.TimedScale() == nil {
 		return nil
 	}

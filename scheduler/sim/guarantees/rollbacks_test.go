@@ -4,7 +4,7 @@ func (w *world) checkRolledBack(d *deploy) {
 	if w.instancesWith(func(t *task) bool { return t.isAvailable() && t.version != w.target() }) > 0 {
 		w.fail(violation{5, "a rollback ends while another version serves"})
 	}
-	if d.sizeBefore != 0 && hasCount(w) && !w.service.isAutoscaled && w.size() != d.sizeBefore {
+	if d.restoresSize && d.sizeBefore != 0 && hasCount(w) && !w.service.isAutoscaled && w.size() != d.sizeBefore {
 		w.fail(violation{5, "a rollback does not restore the number of instances"})
 	}
 }
@@ -19,7 +19,8 @@ func (w *world) checkRollbackOrder(t *task) {
 	}
 	isAhead := func(o *task) bool {
 		isReturning := o.version == t.version && o.isRequested && o.failsCheck() && !o.Proven && !w.isServed(o.Instance)
-		return o.Instance > t.Instance && (isServing(o) || isReturning && o.CreatedAt > w.latest().CreatedAt)
+		isTouched := w.latest().reached[o.Instance] && o.CreatedAt > w.latest().CreatedAt
+		return o.Instance > t.Instance && (isServing(o) || isReturning && isTouched)
 	}
 	if w.instancesWith(isAhead) >= w.batchSize {
 		w.fail(violation{5, "a rollback reaches an instance before its turn"})

@@ -55,6 +55,9 @@ func (w *world) checkStep(previous *record.Rollout) {
 
 // isAbandoned reports whether nothing entitles a task's version to its instance.
 func (w *world) isAbandoned(t *task) bool {
+	if d := w.latest(); d.was == inProgress && d.owns(t) && t.serves { // it was ready before its deploy failed
+		return false
+	}
 	in := w.instances[t.Instance]
 	hasOpenedVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 	return t.version != w.target() && t.version != w.lastSuccessful() && t.version != in.lastServed && !hasOpenedVolumes

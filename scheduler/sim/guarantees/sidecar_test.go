@@ -40,6 +40,12 @@ func (p *process) maxSidecarExits() int {
 	return enoughToFail
 }
 
+// hasSidecarBaseline reports whether half of the instances have shown how the sidecar behaves before a deploy.
+func (w *world) hasSidecarBaseline() bool {
+	hasShown := func(in instance) bool { return in.readyOn == w.lastSuccessful() }
+	return w.job == nil || 2*count(w.instances[:], hasShown) >= w.size()
+}
+
 func (p *process) startSidecar() {
 	if p.w.has(breaksSidecarLate, p.task) {
 		p.w.after(lateExitTime, p.advanceSidecar)

@@ -28,15 +28,19 @@ func (w *world) expectedVersion(t *task) version {
 		return noVersion
 	}
 	last := cmp.Or(find(w.tasks, func(o *task) bool { return o.Instance == t.Instance && o != t }), in.lastEnded)
+	if last != nil && w.service.isPerAgent && last.Pin != t.Pin { // another agent had the number
+		return noVersion
+	}
 	if last != nil && last.isMarked() {
 		isRestarted := last.mustRestart && last.hasServed && last.isStopping() && !last.isKilled && !in.isResuming
-		if isRestarted && d.State == failed && last.StopAt > d.EndedAt && !in.isAdded && !last.agent.isTaken {
+		isForced := isRestarted && (last.agent.isTaken || w.isOverdue(last.agent))
+		if isRestarted && d.State == failed && last.StopAt > d.EndedAt && !in.isAdded && !isForced {
 			return last.version
 		}
 		return noVersion
 	}
 	switch {
-	case d.State == succeeded, d.State == rolledBack, d.State == cancelled:
+	case d.isComplete():
 		return w.target()
 	case w.isStoppedByFailure(d) && in.madeWayFor == d.version && !in.wasMoved:
 		return d.version
@@ -67,13 +71,14 @@ func (w *world) checkPredecessor(t, old *task) {
 	if !isRestart {
 		return
 	}
-	if old.isUnreachable() && w.neverReplaces() {
+	if old.isUnreachable() && w.neverReplaces() && !old.hasOverlapped {
 		w.fail(violation{2, "an unreachable task is replaced despite unreachable.never"})
 	}
 	if old.isActive() && !old.isMarked() {
 		w.fail(violation{1, "an instance gets a second task without a cause"})
 	}
-	isEarlyCrash := old.hasCrashed() && w.since(old.process.launchedAt) < time.Duration(api.DefaultRestartReset)
+	isEarlyCrash := old.hasCrashed() && old.process != nil &&
+		w.since(old.process.launchedAt) < time.Duration(api.DefaultRestartReset)
 	if isEarlyCrash && time.UnixMilli(t.NotBefore).Sub(w.now) < w.restartDelay {
 		w.fail(violation{1, "a task restarts without its backoff"})
 	}
@@ -92,7 +97,8 @@ func (w *world) checkLaunch(t *task) {
 		w.fail(violation{1, "a version starts before its update.before has succeeded"})
 	}
 	isDowngrade := w.service.hasVolumes && t.version < w.instances[t.Instance].floor
-	isRequested := t.isRequested || w.rollout != nil && t.version == w.target()
+	isReturned := w.instances[t.Instance].returnedTo == t.version
+	isRequested := t.isRequested || isReturned || w.rollout != nil && t.version == w.target()
 	if isDowngrade && !isRequested {
 		w.fail(violation{1, "an older version opens a volume outside a deploy or rollback"})
 	}
@@ -111,6 +117,9 @@ func (w *world) checkSurge(t *task) {
 
 // isSurging reports whether a task counts against update.surge.
 func (w *world) isSurging(t *task) bool {
-	isOld := func(o *task) bool { return o.version != t.version && o.isActive() }
+	isOld := func(o *task) bool {
+		isRedeployed := isDeploying(w) && w.latest().owns(t) && !w.latest().owns(o)
+		return (o.version != t.version || isRedeployed) && o.isActive()
+	}
 	return t.version == w.target() && t.isActive() && w.hasTask(t.Instance, isOld) && !w.isTolerated(t.Instance)
 }

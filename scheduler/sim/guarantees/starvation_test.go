@@ -10,7 +10,8 @@ func (w *world) starvedByOldSet(i uint32) *violation {
 	if w.rollout.GetPhase() != keeping || w.isServed(i) || slices.ContainsFunc(w.tasks, (*task).lingers) {
 		return nil
 	}
-	if w.hasTask(i, isQueued) && w.instancesWith(isKept) > 0 {
+	isCrashLooping := w.instances[i].crashes[w.target()] > 1
+	if w.hasTask(i, isQueued) && w.instancesWith(isKept) > 0 && !isCrashLooping {
 		return &violation{1, "the old set of a blue-green deploy keeps capacity that an instance needs"}
 	}
 	return nil

@@ -91,7 +91,8 @@ func (w *world) isSound(t *task) bool {
 	if t.hasServed {
 		return w.since(t.leftAt) < unreadyGrace
 	}
-	isLeftOver := !w.deploys[t.Deploy-1].hasSucceeded
+	d := w.deploys[t.Deploy-1]
+	isLeftOver := !d.hasSucceeded || !d.isInPlace() && t.Deploy != in.readyIn
 	return !isLeftOver && in.crashes[t.version] < 2 && w.since(time.UnixMilli(t.CreatedAt)) < unreadyGrace
 }
 
@@ -133,7 +134,7 @@ func (w *world) checkCanary(step fields, isPromoted bool) {
 }
 
 func (w *world) exceedsStepFailures(r *record.Rollout) bool {
-	total := 0
+	total := w.latest().failuresOfGone
 	for _, n := range w.latest().failures {
 		total += n
 	}
@@ -148,12 +149,22 @@ func (w *world) idleStep() *violation {
 	if !isMoving || isCanary || w.isTooLarge(d.version) || w.exclusive != nil || !w.deployFits() {
 		return nil
 	}
-	hasRoom := w.instancesWith(w.isSurging)+w.blockedAgents() < w.maxSurge()
+	usesSurge := func(t *task) bool {
+		isBeside := d.owns(t) && !w.isServed(t.Instance) && w.hasTask(t.Instance, (*task).lingers)
+		return w.isSurging(t) || isBeside
+	}
+	hasRoom := w.instancesWith(usesSurge)+w.blockedAgents() < w.maxSurge()
 	if w.stopsFirst() {
 		hasRoom = w.instancesWith((*task).isAvailable) > max(w.availability, w.size()-w.maxUnavailable())
 	}
+	isReached := func(t *task) bool { return d.reached[t.Instance] }
+	if !hasRoom || w.instancesWith(isReached) >= w.stepEnd(w.rollout.Step) {
+		return nil
+	}
 	for i := range w.wanted {
-		if hasRoom && w.isInStep(i) && !d.reached[i] && w.isServed(i) && !w.mayWait(i) {
+		isDrained := w.hasTask(i, func(t *task) bool { return t.serves && t.agent.isDrained })
+		hasNoPlace := isDrained && !w.hasSpareCapacity(i)
+		if w.isInStep(i) && !d.reached[i] && w.isServed(i) && !w.mayWait(i) && !hasNoPlace {
 			return &violation{4, "a step moves fewer instances than its limits allow"}
 		}
 	}

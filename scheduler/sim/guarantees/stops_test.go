@@ -4,6 +4,9 @@ import "slices"
 
 // checkSignal checks a process that is told to stop.
 func (w *world) checkSignal(p *process) {
+	if p.task != nil && p.task.State.Terminal() { // it was given up while its agent was away
+		return
+	}
 	if p.task != nil && (p.task.serves || w.upstreams[p.task.Id] && !w.mayIgnoreBalancer(p.task)) {
 		w.fail(violation{2, "a process is stopped while it gets traffic"})
 	}
@@ -60,10 +63,17 @@ func (w *world) checkStop(t *task) {
 		}
 		required = max(required, w.size()-limit-w.starvedInstances())
 	}
-	if waitsForMachine { // which may take hours
+	restartsInPlace := t.mustRestart || t.Successor != 0 // the drain then decides about the next task
+	if waitsForMachine && !restartsInPlace {             // which may take hours
 		required = max(required, 1)
 	}
 	required -= w.instancesWith((*task).isJustPreempted) // which may have been decided after this stop
+
+	// The other set need not be better than what a drain has left of this one.
+	if w.phase.isBlueGreen {
+		isJustEvicted := func(o *task) bool { return o.wasServing && o.isStopping() && w.isOverdue(o.agent) }
+		required -= w.instancesWith(isJustEvicted)
+	}
 	if t.wasServing && t.process.passesCheck() {
 		if w.instancesWith(w.seemsAvailable) < required {
 			w.fail(violation{2, "a serving task is stopped below the availability"})
@@ -95,9 +105,11 @@ func (w *world) downInLaterSteps(t *task) (n int) {
 	for i := range w.wanted {
 		isLater := i > t.Instance
 		if w.latest().isUndone {
-			isLater = i < t.Instance
+			isLater = i < t.Instance || !w.latest().reached[i]
 		}
-		isDownForDeploy := w.instances[i].madeWayFor == w.target() || w.hasTask(i, w.isStoppedFirst)
+		hasMadeWay := w.instances[i].madeWayFor == w.target() && (w.latest().reached[i] || w.latest().isUndone)
+		makesWay := func(o *task) bool { return o.wasServing && w.isStoppedFirst(o) }
+		isDownForDeploy := hasMadeWay || w.hasTask(i, makesWay)
 		if isLater && !w.isServed(i) && !isDownForDeploy {
 			n++
 		}
@@ -137,7 +149,8 @@ func (w *world) checkCause(t *task) {
 	isReplaced := w.hasTask(t.Instance, func(o *task) bool { return o.serves && o.Deploy != t.Deploy })
 	isRedeployed := w.rollout != nil && !w.latest().isInPlace() && t.Deploy != w.job.Deploy
 	isOutdated := t.version != w.target() && (w.rollout != nil || w.phase.isBlueGreen || !t.wasServing)
-	if !isReplaced && !isRedeployed && !isOutdated && !w.isCrashing(t) {
+	isOldSet := w.phase.isBlueGreen && t.Deploy != w.job.Deploy && !t.wasServing
+	if !isReplaced && !isRedeployed && !isOutdated && !isOldSet && !w.isCrashing(t) {
 		w.fail(violation{2, "a task is stopped without a cause"})
 	}
 }

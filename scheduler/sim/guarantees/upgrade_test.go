@@ -1,10 +1,15 @@
 package guarantees
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
+
+// endedTasksKept is how many ended tasks of an instance the journal keeps.
+const endedTasksKept = 10
 
 // canUpgrade reports whether the journal still has the ended tasks, from which a leader derives its instances.
 func canUpgrade(w *world) bool { return w.since(epoch) < month }
@@ -29,5 +34,22 @@ func upgrade(w *world) {
 			w.journal[key] = rec
 		}
 	}
+	w.forgetInstances()
 	w.elect()
+}
+
+// forgetInstances leaves the checks with what such a release knew of an instance: the tasks that the journal keeps.
+func (w *world) forgetInstances() {
+	var served [maxInstances]version
+	for _, rec := range w.journal {
+		if t, ok := rec.(*record.Task); ok && t.Job == serviceKey && t.ReadyAt != 0 {
+			served[t.Instance] = max(served[t.Instance], w.deploys[t.Deploy-1].version)
+		}
+	}
+	for i := range w.wanted {
+		in := &w.instances[i]
+		in.readyOn = cmp.Or(in.readyOn, served[i])
+		hasDroppedTasks := in.lastEnded != nil && in.lastEnded.Attempt > endedTasksKept
+		in.wasMoved = in.wasMoved || hasDroppedTasks
+	}
 }

@@ -16,7 +16,8 @@ type user struct {
 	isReleased bool    // the gate and the phase's update.before let the deploy pass
 
 	mayFail       map[version]bool // versions that have given their deploy a reason to fail
-	sizeAtRequest int              // before the last request, unless a deploy or override was in progress
+	sizeAtRequest int              // before the last request
+	wasSteady     bool             // no deploy or override was in progress then
 	isScaling     bool             // a scale is being requested
 	isUndoing     bool             // a cancellation or rollback is being requested
 
@@ -38,10 +39,8 @@ func (w *world) skipsHealth() bool { return w.now.Before(w.skipsUntil) }
 func (w *world) submit(op core.Op) core.Reply {
 	w.deliver()
 	w.tracef("request %T", op)
-	w.sizeAtRequest = 0
-	if w.rollout == nil && w.job.GetTimed() == nil {
-		w.sizeAtRequest = int(w.job.GetInstances())
-	}
+	w.sizeAtRequest = int(w.job.GetInstances())
+	w.wasSteady = w.rollout == nil && w.job.GetTimed() == nil
 	w.send(core.Request{ID: 1, Actor: "ann", Op: op})
 	reply := w.step()[0]
 	if reply.Err != nil {
@@ -75,6 +74,9 @@ func (w *world) deployFile() core.Result {
 func (w *world) deployNext(hasMigration bool) {
 	w.file.version++
 	w.file.hasMigration = hasMigration
+	if w.sidecar == brokenSidecar && !w.hasSidecarBaseline() {
+		w.mayFail[w.file.version] = true
+	}
 	w.deployFile()
 }
 
@@ -103,7 +105,7 @@ func (w *world) scaleTo(n int) {
 
 func (w *world) resize(op core.Op) {
 	w.isScaling = true
-	w.latest().sizeBefore = 0
+	w.latest().restoresSize = false
 	w.attempt(op)
 	w.isScaling = false
 }

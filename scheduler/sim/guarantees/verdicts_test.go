@@ -63,7 +63,7 @@ func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 		onFailure = w.phase.update["on_failure"]
 	}
 	isFollowed := (onFailure == "pause") == (d.State == inProgress) && (onFailure == nil) == d.isUndone
-	if !isFollowed && !d.AwaitsBefore() {
+	if !isFollowed && !d.AwaitsBefore() && !d.mayBeRescue {
 		w.fail(violation{5, "a failed deploy does not follow update.on_failure"})
 	}
 }
@@ -114,7 +114,9 @@ func (w *world) isObstructed() bool {
 	}
 	isEvicted := func(a *agent) bool { return w.service.hasVolumes && w.isReserved(a) && a.hold.GetDrainedAt() != 0 }
 	isWithheld := func(a *agent) bool { return a.isTaken || a.isDrained && !isEvicted(a) }
-	awaitsAgents := slices.ContainsFunc(w.tasks, w.awaitsAgent) || slices.ContainsFunc(w.agents, isEvicted)
+	isUpdated := func(t *task) bool { return t.isAvailable() && t.version == w.target() }
+	holdsUp := func(t *task) bool { return w.awaitsAgent(t) && !w.hasTask(t.Instance, isUpdated) }
+	awaitsAgents := slices.ContainsFunc(w.tasks, holdsUp) || slices.ContainsFunc(w.agents, isEvicted)
 	awaitsOnlyAgents := awaitsAgents && !slices.ContainsFunc(w.agents, isWithheld)
 	fitsOnReturn := w.minAvailable() < w.size() && len(w.agents) >= w.agentsToDeploy(w.size())
 	if awaitsOnlyAgents && !w.service.isPerAgent && fitsOnReturn {
@@ -125,7 +127,8 @@ func (w *world) isObstructed() bool {
 
 // overdueFailure reports a deploy that goes on with more failures than it tolerates.
 func (w *world) overdueFailure() *violation {
-	if !isDeploying(w) || isSuspended(w.rollout) || w.job.Paused || w.latest().isInPlace() {
+	runsNothing := w.job.Paused || w.size() == 0
+	if !isDeploying(w) || isSuspended(w.rollout) || runsNothing || w.latest().isInPlace() {
 		return nil
 	}
 	if w.latest().mustFail && isHeld(w) {

@@ -48,7 +48,9 @@ type deploy struct {
 	isSwitchedBack bool // the earlier set has got the traffic again
 	beganPaused    bool // nothing ran, so it moves all instances at once
 	isRescue       bool // it is a rollback, and none of the tasks that it has to replace is ready
-	sizeBefore     int  // which a rollback restores; 0 after a scale
+	mayBeRescue    bool // that is open: those tasks are unreachable, or ready and unready ones have left together
+	restoresSize   bool // its rollback must, since nothing else has changed the count
+	sizeBefore     int
 
 	promoted   uint32 // the steps before this one may end at once
 	isRejected bool   // by its gate
@@ -57,16 +59,23 @@ type deploy struct {
 	progressAt       time.Time // when it or its rollback began, or it got a further instance ready
 	maxReady         int       // instances, so far
 	lostAgents       int       // of a per-agent service, under new tasks that had not been ready
+	failuresOfGone   int       // on the agents of a per-agent service that have left
 	hasLostAllAgents bool      // which is not blamed on its version
 
 	// By instance, since it began:
 	reached  [maxInstances]bool // it got a task of the deploy's version, or made way for one
 	hadRoom  [maxInstances]bool // it had a process
+	hadPlace [maxInstances]bool // it had a task on an agent, even if that was lost
 	failures [maxInstances]int  // of tasks of the deploy's version
 }
 
 func (d *deploy) isBounce() bool  { return d.Kind == record.DeployKind_DEPLOY_KIND_BOUNCE }
 func (d *deploy) isInPlace() bool { return d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE }
+
+// isComplete reports whether a deploy has succeeded, or was rolled back to the end.
+func (d *deploy) isComplete() bool {
+	return d.State == succeeded || d.State == rolledBack || d.State == cancelled
+}
 
 // owns reports whether a task runs the deploy's spec. A second deploy of a version replaces the tasks of the first.
 func (d *deploy) owns(t *task) bool {
@@ -81,6 +90,7 @@ func (d *deploy) isUnfinishedMove() bool {
 type instance struct {
 	lastServed   version
 	readyOn      version // of its last ready task, since it was added
+	readyIn      uint32  // the deploy of that task
 	floor        version // the oldest that may open its volumes
 	lastCrashed  *task   // of those that have served; may be nil
 	lastEnded    *task   // may be nil
@@ -90,7 +100,7 @@ type instance struct {
 	home         *agent    // of its last process
 	starvedFor   version   // of the last task that it got while it had had no capacity since a deploy began
 	madeWayFor   version   // the target when its task was stopped first, until another one serves
-	returnedTo   version   // what a rollback has launched as its only task, until one serves
+	returnedTo   version   // what a rollback has given it as its only task, until one serves
 	servedSince  time.Time // zero while it has no endpoint
 
 	wasMoved        bool // its last stop before a ready replacement was for a drain or restart

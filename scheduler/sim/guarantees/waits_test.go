@@ -1,12 +1,18 @@
 package guarantees
 
-import "github.com/perigee-sched/perigee/scheduler/record"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 // These are the waits that the guarantees allow, besides those for capacity and availability.
 
 // isExclusive reports whether a task that stops has to end before the next one starts, in any case.
 func (w *world) isExclusive(t *task) bool {
-	return w.forbidsOverlap(t.version) || w.forbidsOverlap(w.target()) || w.service.isPerAgent || w.neverReplaces()
+	versions := []version{t.version, w.target(), w.instances[t.Instance].lastServed}
+	forbids := func(v version) bool { return v != noVersion && w.forbidsOverlap(v) }
+	return slices.ContainsFunc(versions, forbids) || w.service.isPerAgent || w.neverReplaces()
 }
 
 // delaysStart reports whether the long grace period of a task may hold up another.
@@ -29,7 +35,8 @@ func (w *world) isInTheWay(t *task) bool { return w.delaysStart(t) || w.awaitsAg
 
 // mayWait reports whether an instance may get no further task for now.
 func (w *world) mayWait(instance uint32) bool {
-	return w.hasTask(instance, func(t *task) bool { return w.isInTheWay(t) || t.isCutOff() && !t.isStopping() })
+	holdsUp := func(t *task) bool { return w.isInTheWay(t) || t.isCutOff() && !t.isStopping() }
+	return w.hasTask(instance, holdsUp) || w.awaitsReturn(instance)
 }
 
 // isSuspended reports whether a deploy is paused, or lacks its pulse.
