@@ -119,7 +119,7 @@ func (js *jobs) checkScalingDeadline(j *job, tally instanceTally) {
 	}
 	deadline := j.target().class.spec.Update.Deadline
 	isHalfOver := js.now >= js.startOf(j.scalingDeadline())+deadline.Millis()/2
-	if isHalfOver && (js.rollouts.awaitsEndOfOutage(j) || js.rollouts.awaitsMachine(j)) {
+	if isHalfOver && (js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines()) {
 		js.editJob(j).Scaling.ProgressAt = js.now
 	}
 	if due := js.startOf(j.scalingDeadline()) + deadline.Millis(); due > js.now {

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
@@ -22,6 +23,7 @@ type instanceTally struct {
 	blocked  int      // per-agent, on a full or unreachable agent
 	optional int      // pending, above autoscale.min
 	starting int      // all others
+	away     int      // of the starting ones: see awaitsMachine
 
 	tolerated int   // update.failures
 	example   *task // of the first instance that is failing, blocked or starting; may be nil
@@ -38,12 +40,25 @@ func (s *state) tallyInstances(j *job, resumes bool) instanceTally {
 		case !resumes && s.isDamaged(j, number):
 			tally.damaged = append(tally.damaged, number)
 		default:
-			t := j.slot(number).onVersion(cl.version())
+			t, starting := j.slot(number).onVersion(cl.version()), tally.starting
 			tally.add(t, cl, s.isCrashLooping(t))
+			if tally.starting > starting && s.awaitsMachine(j, number) {
+				tally.away++
+			}
 		}
 	}
 	return tally
 }
+
+// awaitsMachine reports whether an instance waits for a lost machine, or for a drained one that has its volumes.
+func (s *state) awaitsMachine(j *job, number uint32) bool {
+	isDrained := func(v *volume) bool { return s.userOf(v) == nil && s.placer.IsDraining(v.rec.Host) }
+	return slices.ContainsFunc(j.slot(number).live, s.isAway) ||
+		slices.ContainsFunc(s.storage.byJob[j.rec.Key].attached(number), isDrained)
+}
+
+// awaitsOnlyMachines reports whether the return of machines is all that the instances lack.
+func (c instanceTally) awaitsOnlyMachines() bool { return c.away > 0 && c.away == c.starting }
 
 // add counts an instance that is not ready. t is its task of the class, or nil.
 func (c *instanceTally) add(t *task, cl *class, isCrashLooping bool) {

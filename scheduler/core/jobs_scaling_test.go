@@ -139,3 +139,17 @@ func TestInPlace_NamesUnreadyInstances(t *testing.T) {
 	require.Contains(t, d.Reason, "1 of 2 instances are not ready, regardless of this deploy: "+
 		"instance 1 is running on a1: its readiness check fails")
 }
+
+func TestScaling_FailsForLackOfRoomBesideALostMachine(t *testing.T) {
+	t.Parallel()
+	const never = `"unreachable":{"never":true}`
+	c := scalingCluster{newCluster(t, 3)}
+	c.submit(c.file(6, never))
+	c.pass(minute)
+	c.cutOff("r1", true)
+	c.pass(60 * minute)
+	c.submit(c.file(200, never))
+	c.pass(12 * minute)
+	require.Equal(t, deployFailed, c.scaling().State)
+	require.Contains(t, c.scaling().Reason, "insufficient cpus")
+}

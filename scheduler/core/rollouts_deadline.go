@@ -109,17 +109,6 @@ func (ro *rollouts) extendDeadline(r *rollout) bool {
 	return true
 }
 
-// awaitsMachine reports whether an instance waits for a lost machine, or for a drained one that has its volumes, and
-// nothing speaks against the job's version.
-func (ro *rollouts) awaitsMachine(j *job) bool {
-	if j.isPerAgent() || ro.hasFailingTask(j) {
-		return false
-	}
-	isAway := func(s *slot) bool { return slices.ContainsFunc(s.live, ro.isAway) }
-	wanted := j.slots[:min(len(j.slots), int(j.rec.Instances))]
-	return ro.hasEvictedInstance(j) || slices.ContainsFunc(wanted, isAway)
-}
-
 func (ro *rollouts) hasEvictedInstance(j *job) bool {
 	isEvicted := func(v *volume) bool {
 		isDown := v.rec.Evicted || (j.shouldServe(v) && ro.userOf(v) == nil) // a pause ends an eviction
