@@ -136,7 +136,9 @@ func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
 	}
 	for _, instance := range blocked {
 		rec.Skipped[instance] = true
-		ro.stopOutdatedAway(j, instance)
+		if t := j.slot(instance).blockedByAgent(); ro.services.CanRun(t.rec.Id, r.deploy.class.version()) {
+			ro.stopOutdatedAway(j, instance)
+		}
 	}
 	rec.ProgressAt, rec.FirstStableAt = ro.now, 0
 	ro.emitDeploy(j, r.deploy, "deploy.progressed",

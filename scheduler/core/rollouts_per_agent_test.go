@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,4 +25,25 @@ func TestPerAgent_DeployWaitsForAnInstanceThatTheLastOneTookDown(t *testing.T) {
 	const stopsTheOther = "KILL Task:abcd-000003"
 	require.NotContains(t, w.transcript(put("v3"), "update abcd-000005 KILLED", "offers "+a2), stopsTheOther)
 	require.Contains(t, w.transcript(serve), stopsTheOther)
+}
+
+func TestPerAgent_SkipsNoAgentIntoAVersionThatFitsNowhere(t *testing.T) {
+	t.Parallel()
+	const spec = `{"job":"ops/prod/logs","kind":"service","per_agent":true,"ready":{"after":"0s"},"command":"ship",` +
+		`"resources":{"memory":"64MiB","cpus":%d},"update":{"batch":[1],"failures":2,"on_failure":"stop"}}`
+	c := newCluster(t, 4)
+	c.deploy(fmt.Sprintf(spec, 1))
+	c.pass(minute)
+	j := c.core.jobByKey["ops/prod/logs"]
+	first := j.slot(0).serving()
+	c.agents[0].rack = "lost"
+	c.deploy(fmt.Sprintf(spec, 20))
+	c.pass(9*minute + minute/2)
+	c.cutOff("lost", true)
+	c.pass(minute)
+	require.True(t, j.rollout.rec.Skipped[0])
+	c.cutOff("lost", false)
+	c.play(c.list())
+	c.pass(minute)
+	require.Same(t, first, j.slot(0).serving())
 }
