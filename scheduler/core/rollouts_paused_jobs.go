@@ -87,8 +87,8 @@ func (ro *rollouts) pauseDeploy(r *rollout, reason, failure string) {
 func (ro *rollouts) resumeDeploy(r *rollout, by string) {
 	rec := ro.editRollout(r)
 	rec.Paused, rec.PauseReason, rec.PausedAt = false, "", 0
-	if len(rec.Failures) > 0 { // an instance that was out of retries has not interrupted the bake
-		rec.StableAt = 0
+	if r.hasRestartedInBake() {
+		rec.StableAt, rec.GateAt = 0, 0
 	}
 	rec.Failures, rec.StepFailures = nil, 0
 	rec.SidecarFailures = nil
@@ -97,6 +97,18 @@ func (ro *rollouts) resumeDeploy(r *rollout, by string) {
 	ro.offers.countDeploying(r.job)
 	ro.emitDeploy(r.job, r.deploy, "deploy.resumed", by)
 	ro.touch(r.job)
+}
+
+// hasRestartedInBake reports whether an instance of a complete step has a newer task than the step's bake. That happens
+// in a paused deploy, which goes on without an instance that is out of retries.
+func (r *rollout) hasRestartedInBake() bool {
+	for number := range r.instancesOf(r.step(int(r.job.rec.Instances))) {
+		t := r.job.slot(number).ready(r.deploy.class.version())
+		if t != nil && r.rec.StableAt != 0 && t.rec.ReadyAt > r.rec.StableAt {
+			return true
+		}
+	}
+	return false
 }
 
 // resetDeadlines restarts the deadlines of a deploy that was held.

@@ -60,13 +60,7 @@ func (r *rollout) wasScaledByUser() bool {
 // endpoints in this entry, and keeps its old set for a while.
 func (ro *rollouts) succeed(r *rollout, n int) {
 	j, d := r.job, r.deploy
-	reason := ""
-	for i := range n {
-		instance := j.rec.InstanceAt(i)
-		if r.isOutOfRetries(instance) && !r.rec.Skipped[instance] && !r.works(instance) {
-			reason = r.toleranceNote(instance)
-		}
-	}
+	reason := r.describeTolerated(n)
 	for _, note := range []string{
 		ro.coverageNote(r), r.lostAgentsNote(), r.barredHostsNote(), ro.capacityNote(r, n), ro.damageNote(r),
 	} {
@@ -91,6 +85,25 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 			d.rec.Number, r.rec.Back, *r.policy.Keep))
 	ro.setDeployState(j, d, deploySucceeded, reason)
 	ro.touch(j)
+}
+
+// describeTolerated names the instances among n that a successful deploy has given up on; "" if there are none.
+func (r *rollout) describeTolerated(n int) string {
+	var notes []string
+	tolerated := 0
+	for position := range n {
+		number := r.job.rec.InstanceAt(position)
+		if !r.isOutOfRetries(number) || r.rec.Skipped[number] || r.works(number) {
+			continue
+		}
+		if tolerated++; tolerated <= maxNamedInstances {
+			notes = append(notes, r.toleranceNote(number))
+		}
+	}
+	if tolerated > maxNamedInstances {
+		notes = append(notes, fmt.Sprintf("%d instances keep failing in all", tolerated))
+	}
+	return strings.Join(notes, "; ")
 }
 
 // toleranceNote describes an instance that a successful deploy has given up on.

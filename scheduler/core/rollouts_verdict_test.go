@@ -210,3 +210,37 @@ func TestDeploy_ResumesOnlyTheNewVersion(t *testing.T) {
 	c.must(next)
 	require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(frontend))
 }
+
+func TestDeploy_KeepsAFinishedBakeThroughAPause(t *testing.T) {
+	t.Parallel()
+	c := newScalingCluster(t)
+	launches := 0
+	c.fails = func(uint32) bool {
+		launches++
+		return launches == 1
+	}
+	c.submit(c.file(2, `"env":{"V":"2"}`,
+		`"update":{"strategy":"canary","steps":[{"instances":1,"bake":"2h","manual":true}]}`))
+	c.pass(122 * minute)
+	c.submit(SteerDeploy{Job: scaledJob, Action: SteerPause})
+	c.submit(SteerDeploy{Job: scaledJob, Action: SteerResume})
+	c.pass(minute)
+	require.Equal(t, phasePromotion, c.core.jobByKey[scaledJob].rollout.rec.Phase)
+}
+
+func TestDeploy_NamesEachToleratedInstance(t *testing.T) {
+	t.Parallel()
+	c := newScalingCluster(t)
+	c.submit(c.file(3))
+	c.pass(minute)
+	launches := 0
+	c.fails = func(uint32) bool {
+		launches++
+		return launches <= 2
+	}
+	c.submit(c.file(3, `"env":{"V":"2"}`, `"update":{"batch":[1],"failures":2,"retries":0}`))
+	c.pass(minute)
+	require.Equal(t, deploySucceeded, c.latest().State)
+	require.Contains(t, c.latest().Reason, "instance 0 keeps failing")
+	require.Contains(t, c.latest().Reason, "instance 1 keeps failing")
+}

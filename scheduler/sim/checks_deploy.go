@@ -269,9 +269,9 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 }
 
 // isTolerated reports whether an instance has failed in a deploy whose result says that an old task stays. The result
-// names only one instance, and the rollout's record lacks a failure in the entry that ends it.
+// names only a few instances, and the rollout's record lacks a failure in the entry that ends it.
 func (c *checks) isTolerated(s slot, d *record.Deploy) bool {
-	isNamed := strings.HasPrefix(d.Reason, fmt.Sprintf("instance %d keeps failing", s.instance))
+	isNamed := strings.Contains(d.Reason, fmt.Sprintf("instance %d keeps failing", s.instance))
 	hasFailed := isNamed || c.deploys.hasFailed[slotDeploy{s, d.Number}]
 	return hasFailed && strings.Contains(d.Reason, "it still runs deploy")
 }
