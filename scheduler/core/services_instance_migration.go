@@ -115,9 +115,7 @@ func (t *task) pastEvents() (events []instance.Event) {
 	if isActive && !isTarget && j.isRollingBack() { // the last leader chose to keep it
 		events = append(events, instance.Stays{On: version, Basis: instance.AwaitsRollback})
 	}
-	isBlueGreen := t.class.spec.Update.Strategy == api.StrategyBlueGreen
-	wasWithheld := isBlueGreen && !isTarget && j.rec.Stable != 0 && version > j.stableVersion()
-	if !isActive && !wasWithheld {
+	if !isActive && !t.isOfAbandonedSet() {
 		events = append(events, t.departure()...)
 	}
 	if t.live() {
@@ -127,6 +125,16 @@ func (t *task) pastEvents() (events []instance.Event) {
 		events = append(events, instance.Ended{Deploy: j.newestDeployAt(t.rec.EndedAt), WasStopped: t.stopping()})
 	}
 	return append(events, j.settled())
+}
+
+// isOfAbandonedSet reports whether a task is of a blue-green set that was given up before it got the traffic.
+func (t *task) isOfAbandonedSet() bool {
+	j, spec, version := t.job, t.class.spec, t.class.version()
+	stable := j.deploy(j.rec.Stable)
+	if stable == nil || version <= stable.class.version() || version == j.target().class.version() {
+		return false
+	}
+	return spec.Update.Strategy == api.StrategyBlueGreen && !steps.ForbidsOverlap(stable.class.spec, spec)
 }
 
 func (j *job) newestDeployAt(at int64) (number uint32) {

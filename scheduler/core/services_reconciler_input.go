@@ -6,6 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // maxPacedInstances limits the empty or surplus instances in a snapshot. It is more than a step's pace allows.
@@ -135,7 +136,9 @@ type settledTest struct {
 }
 
 func (sv *services) settledTest(j *job, p *phase) settledTest {
-	hasLeftovers := j.target().rec.State == deploySuperseded || j.latest().rec.State == deployFailed
+	target := j.target().rec
+	isFailedRollback := target.State == deployFailed && target.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
+	hasLeftovers := target.State == deploySuperseded || isFailedRollback || j.hasFailedRollback()
 	return settledTest{phase: p, hasWithheldSet: j.hasWithheldSet(),
 		startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
 		stoppingStays: !sv.placer.HasAbsentAgents()}
