@@ -133,7 +133,8 @@ func (w *world) deployFits() bool {
 	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
 	awaited := w.size()
 	for i := range w.wanted {
-		if w.isStarved(i) && w.isOptional(i) && !w.latest().hadPlace[i] && !w.hasTask(i, (*task).isCutOff) {
+		hadPlace := w.latest().hadPlace[i] || w.instances[i].madeWayFor != noVersion
+		if w.isStarved(i) && w.isOptional(i) && !hadPlace && !w.hasTask(i, (*task).isCutOff) {
 			awaited--
 		}
 	}

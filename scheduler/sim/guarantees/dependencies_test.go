@@ -168,8 +168,9 @@ func (w *world) observeRescue() {
 		d.mayBeRescue = count(old, (*task).isUnreachable) == len(old)
 	} else if old := filter(w.tasks, isLeaving); len(old) > 0 {
 		ready := count(old, func(t *task) bool { return t.wasReady })
-		d.isRescue = ready < len(old)
-		d.mayBeRescue = ready > 0 && d.isRescue || d.mayBeRescue && ready == 0
+		d.isRescue = ready == 0
+		isMixed := ready > 0 && ready < len(old)
+		d.mayBeRescue = isMixed || d.mayBeRescue && d.isRescue
 	}
 }
 

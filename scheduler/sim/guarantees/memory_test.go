@@ -99,6 +99,7 @@ func (w *world) rememberTask(t *task) {
 	t.wasDrained = t.wasDrained || t.isLaunched() && t.agent.isDrained
 	if t.isStopping() && !t.wasStopping {
 		t.hasOverlapped = w.hasTask(t.Instance, (*task).isPlaced)
+		t.wasReplaced = w.isServed(t.Instance)
 		t.wasAlone = !w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isLaunched() })
 	}
 	hasLackedRoom := t.isPending() && w.since(time.UnixMilli(max(t.CreatedAt, t.NotBefore))) >= quietTime

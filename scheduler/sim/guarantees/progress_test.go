@@ -196,7 +196,9 @@ func (w *world) stalledDeploy() *violation {
 	awaitsRetry := func(t *task) bool {
 		return w.latest().owns(t) && w.isCrashing(t) && t.NotBefore > w.now.UnixMilli() && !w.isGivenUp(t.Instance)
 	}
-	if slices.ContainsFunc(w.tasks, awaitsRetry) {
+	isDone := func(t *task) bool { return w.latest().owns(t) && t.serves || awaitsRetry(t) }
+	if isDeploying(w) && slices.ContainsFunc(w.tasks, awaitsRetry) &&
+		w.instancesWith(isDone) >= w.stepEnd(w.rollout.Step) {
 		return nil
 	}
 	if w.latest().State == rollingBack && w.isHealthy(w.target()) {
@@ -231,7 +233,10 @@ func (w *world) overdueScale() *violation {
 	}
 	// An autoscaled service keeps its size until the autoscaler decides.
 	inSpec := must(api.ParseSpec(w.deploys[w.job.Deploy-1].Spec)).InitialInstances()
-	isRestored := func(d *deploy) bool { return d.isUndone && d.sizeBefore == w.size() }
+	isRestored := func(d *deploy) bool {
+		isEarlier := d.EndedAt != 0 && d.EndedAt < w.scale.until.Add(-overrideTime).UnixMilli()
+		return d.isUndone && !isEarlier && d.sizeBefore == w.size()
+	}
 	isReverted := w.service.isAutoscaled || slices.ContainsFunc(w.deploys, isRestored) ||
 		slices.Contains([]int{w.scale.from, w.file.instances, inSpec}, w.size())
 	if isReverted && w.job.TimedScale() == nil {

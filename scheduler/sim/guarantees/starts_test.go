@@ -71,7 +71,7 @@ func (w *world) checkPredecessor(t, old *task) {
 	if !isRestart {
 		return
 	}
-	if old.isUnreachable() && w.neverReplaces() && !old.hasOverlapped {
+	if old.isUnreachable() && w.neverReplaces() && !old.wasReplaced {
 		w.fail(violation{2, "an unreachable task is replaced despite unreachable.never"})
 	}
 	if old.isActive() && !old.isMarked() {

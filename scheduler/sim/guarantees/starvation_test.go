@@ -10,8 +10,8 @@ func (w *world) starvedByOldSet(i uint32) *violation {
 	if w.rollout.GetPhase() != keeping || w.isServed(i) || slices.ContainsFunc(w.tasks, (*task).lingers) {
 		return nil
 	}
-	isCrashLooping := w.instances[i].crashes[w.target()] > 1
-	if w.hasTask(i, isQueued) && w.instancesWith(isKept) > 0 && !isCrashLooping {
+	isInCrashLoop := func(t *task) bool { return t.isPending() && t.QuickFailures > 1 }
+	if w.hasTask(i, isQueued) && w.instancesWith(isKept) > 0 && !w.hasTask(i, isInCrashLoop) {
 		return &violation{1, "the old set of a blue-green deploy keeps capacity that an instance needs"}
 	}
 	return nil

@@ -19,6 +19,7 @@ type task struct {
 	isNew         bool         // this step has created it
 	isKilled      bool         // by the user
 	wasAlone      bool         // at its stop, its instance had no other launched task, not even a stopping one
+	wasReplaced   bool         // at its stop, another task served its instance
 	wasDrained    bool
 	isNeedless    bool // the task that it was to replace has returned
 	hasOverlapped bool // another task of its instance has overlapped with it; for a stopping task, since its stop

@@ -63,7 +63,10 @@ func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 		onFailure = w.phase.update["on_failure"]
 	}
 	isFollowed := (onFailure == "pause") == (d.State == inProgress) && (onFailure == nil) == d.isUndone
-	if !isFollowed && !d.AwaitsBefore() && !d.mayBeRescue {
+	if d.mayBeRescue { // it either stops, or is undone
+		isFollowed = d.State != inProgress
+	}
+	if !isFollowed && !d.AwaitsBefore() {
 		w.fail(violation{5, "a failed deploy does not follow update.on_failure"})
 	}
 }

@@ -150,7 +150,7 @@ func (v *view) instancesWith(matches func(*task) bool) (n int) {
 
 func (v *view) lastSuccessful() version {
 	for _, d := range slices.Backward(v.deploys) {
-		if d.State == failed && d.isRescue && !d.isUndone {
+		if d.State == failed && (d.isRescue || d.mayBeRescue) && !d.isUndone {
 			return d.version
 		}
 		if d.State == succeeded || d.hasSucceeded && !d.isSwitchedBack && (d.State == superseded || d.State == failed) {
