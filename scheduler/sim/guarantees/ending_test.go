@@ -49,7 +49,7 @@ func (w *world) ensureSpareInstance() {
 	if w.scale != nil {
 		size = w.scale.from
 	}
-	if w.stopsFirst() && size <= w.availability {
+	if hasCount(w) && w.stopsFirst() && size <= w.availability {
 		w.scaleTo(initialInstances)
 	}
 }
