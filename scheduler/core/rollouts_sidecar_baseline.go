@@ -17,7 +17,18 @@ func (t *task) isOnStable() bool { return t.class.version() == t.job.stableVersi
 
 // isBaseline reports whether a task shows how the stable version behaves after its startup.
 func (t *task) isBaseline() bool {
-	return t.rec.ReadyAt != 0 && t.rec.State == taskRunning && !t.stopping() && t.isOnStable()
+	isEstablished := t.rec.ReadyAt != 0 && t.rec.State == taskRunning && !t.stopping()
+	return isEstablished && (t.isOnStable() || t.isOfFailedBounce())
+}
+
+// isOfFailedBounce reports whether a bounce that has failed has left a task on the stable version's spec.
+func (t *task) isOfFailedBounce() bool {
+	d := t.class.deploy.rec
+	if d.Kind != record.DeployKind_DEPLOY_KIND_BOUNCE || d.State != deployFailed {
+		return false
+	}
+	stable := t.job.deploy(t.job.rec.Stable)
+	return stable != nil && stable.rec.Digest == d.Digest
 }
 
 // excusesSidecar reports whether a sidecar of an instance's new task has failed in the stable version too.
