@@ -49,7 +49,10 @@ func passMonth(w *world) {
 	w.waitMonth()
 	w.expireRecords()
 	isAway := func(a *agent) bool { return (a.isLost || a.isDrained) && w.neverReplaces() }
-	isToBlame := func(t *task) bool { return t.Deploy == w.job.Deploy && t.failsCheck() }
+	isToBlame := func(t *task) bool {
+		isExcused := w.rollout == nil && w.isUntouchedBySpec(t.Instance)
+		return t.Deploy == w.job.Deploy && t.failsCheck() && !isExcused
+	}
 	holdsUpStep := func(t *task) bool { return t.isCutOff() && w.rollout != nil && w.isInStep(t.Instance) }
 	isHopeless := w.isTooLarge(w.target()) && !w.stopsFirst() && !slices.ContainsFunc(w.tasks, holdsUpStep)
 	awaitsAgent := slices.ContainsFunc(w.agents, isAway) && !slices.ContainsFunc(w.tasks, isToBlame) && !isHopeless
