@@ -17,8 +17,8 @@ func (t *task) isOnStable() bool { return t.class.version() == t.job.stableVersi
 
 // isBaseline reports whether a task shows how the stable version behaves after its startup.
 func (t *task) isBaseline() bool {
-	isEstablished := t.rec.ReadyAt != 0 && t.rec.State == taskRunning && !t.stopping()
-	return isEstablished && (t.isOnStable() || t.isOfFailedBounce())
+	isPastStartup := t.rec.ReadyAt != 0 && t.rec.State == taskRunning && !t.stopping()
+	return isPastStartup && (t.isOnStable() || t.isOfFailedBounce())
 }
 
 // isOfFailedBounce reports whether a bounce that has failed has left a task on the stable version's spec.

@@ -48,7 +48,8 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 func (s *state) placeFreedAt(t *task) int64 {
 	slot := t.job.slot(t.rec.Instance)
 	hasPlace := func(old *task) bool {
-		return old.class.version() == t.class.version() && (old.rec.Ready || old.rec.Exited && old.hasServed())
+		isExiting := old.rec.Exited && old.hasServed()
+		return old.class.version() == t.class.version() && (old.rec.Ready || isExiting)
 	}
 	if slot.find(hasPlace) != nil {
 		return s.now
