@@ -99,12 +99,13 @@ func (ro *rollouts) resumeDeploy(r *rollout, by string) {
 	ro.touch(r.job)
 }
 
-// hasRestartedInBake reports whether an instance of a complete step has a newer task than the step's bake. That happens
-// in a paused deploy, which goes on without an instance that is out of retries.
+// hasRestartedInBake reports whether an instance that is out of retries has a newer task than the step's bake. That
+// happens in a paused deploy, whose bake goes on without such an instance.
 func (r *rollout) hasRestartedInBake() bool {
 	for number := range r.instancesOf(r.step(int(r.job.rec.Instances))) {
 		t := r.job.slot(number).ready(r.deploy.class.version())
-		if t != nil && r.rec.StableAt != 0 && t.rec.ReadyAt > r.rec.StableAt {
+		isNewerThanBake := t != nil && r.rec.StableAt != 0 && t.rec.ReadyAt > r.rec.StableAt
+		if isNewerThanBake && r.isOutOfRetries(number) {
 			return true
 		}
 	}

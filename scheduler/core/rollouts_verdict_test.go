@@ -228,6 +228,22 @@ func TestDeploy_KeepsAFinishedBakeThroughAPause(t *testing.T) {
 	require.Equal(t, phasePromotion, c.core.jobByKey[scaledJob].rollout.rec.Phase)
 }
 
+func TestDeploy_KeepsAFinishedBakeOfARestartedCanaryThroughAPause(t *testing.T) {
+	t.Parallel()
+	c := newScalingCluster(t)
+	c.submit(c.file(2, `"env":{"V":"2"}`,
+		`"update":{"strategy":"canary","steps":[{"instances":1,"bake":"2h","manual":true}]}`))
+	c.pass(minute)
+	c.submit(RestartInstance{Job: scaledJob, Instance: 0})
+	c.pass(130 * minute)
+	j := c.core.jobByKey[scaledJob]
+	require.Equal(t, phasePromotion, j.rollout.rec.Phase)
+	c.submit(SteerDeploy{Job: scaledJob, Action: SteerPause})
+	c.submit(SteerDeploy{Job: scaledJob, Action: SteerResume})
+	c.pass(minute)
+	require.Equal(t, phasePromotion, j.rollout.rec.Phase)
+}
+
 func TestDeploy_NamesEachToleratedInstance(t *testing.T) {
 	t.Parallel()
 	c := newScalingCluster(t)
