@@ -96,6 +96,14 @@ func TestScale_WaitFollowsTheSchedulersVerdict(t *testing.T) {
 	}
 }
 
+func TestScale_WaitCountsUnconfirmedTasks(t *testing.T) {
+	t.Parallel()
+	job := api.Job{Instances: 2, Tasks: api.Counts{Ready: 1, Running: 2, Unconfirmed: 1},
+		Scale: &api.ScaleStatus{State: api.DeployInProgress, Ready: 1}}
+	_, out, _ := scaledAPI(t, job).run("scale", "web/devel/hello", "2", "--wait", "--timeout", "1s")
+	require.Contains(t, out, "1 of 2 instances ready (1 unconfirmed)")
+}
+
 func TestScale_WaitFailsWithStatus1(t *testing.T) {
 	t.Parallel()
 	for _, job := range []api.Job{{Instances: 2, Paused: true}, {Instances: 2, Tasks: api.Counts{Failing: 2}}} {

@@ -65,7 +65,7 @@ func (w *scaleWatch) observe(ctx context.Context, job *api.Job) (done bool, err 
 		w.maxReady, w.progressedAt = ready, w.now()
 	}
 	stalled := w.now().Sub(w.progressedAt)
-	progress := fmt.Sprintf("%d of %s ready", ready, english.Count(n, "instance"))
+	progress := fmt.Sprintf("%d of %s ready", ready, english.Count(n, "instance")) + unconfirmedSuffix(*job)
 	if job.Tasks.Stopping > 0 {
 		progress += fmt.Sprintf(", %d stopping", job.Tasks.Stopping)
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// scaleStatusOf returns the verdict that `perigee scale --wait` waits for. j has the counts and the unconfirmed tasks.
+// scaleStatusOf returns the verdict that `perigee scale --wait` waits for. j has the counts.
 func scaleStatusOf(v *engine.View, r *record.Job, j *api.Job) *api.ScaleStatus {
 	status := &api.ScaleStatus{State: api.DeployInProgress}
-	status.Ready, status.Surplus = countInstances(v, r, j.Unconfirmed)
+	status.Ready, status.Surplus = countInstances(v, r)
 	if status.Ready < j.Instances {
 		status.Reason = scaleObstacle(v, r, j.Tasks.Failing)
 	} else if status.Surplus == 0 {
@@ -23,18 +23,16 @@ func scaleStatusOf(v *engine.View, r *record.Job, j *api.Job) *api.ScaleStatus {
 }
 
 // countInstances counts the instances that serve, and the live tasks of instances that the service no longer has.
-func countInstances(v *engine.View, r *record.Job, unconfirmed []api.UnconfirmedTask) (ready, surplus int) {
-	isUnconfirmed := map[string]bool{}
-	for _, t := range unconfirmed {
-		isUnconfirmed[t.ID] = true
-	}
+// As in the job's counts, a task is not ready on a disconnected agent, but stays ready through a master failover.
+func countInstances(v *engine.View, r *record.Job) (ready, surplus int) {
+	isDisconnected := v.Observed.Disconnected[r.Key]
 	serves := make([]bool, r.Instances)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		position, isWanted := r.PositionOf(t.Instance)
 		if !isWanted && !t.State.Terminal() {
 			surplus++
 		}
-		if isWanted && !serves[position] && engine.IsServing(r, t) && !isUnconfirmed[t.Id] {
+		if isWanted && !serves[position] && engine.IsServing(r, t) && !isDisconnected[t.Id] {
 			serves[position] = true
 			ready++
 		}
