@@ -82,14 +82,9 @@ func (s *scheduler) metrics() map[string]float64 {
 	return values
 }
 
-// renice sets the niceness of all threads, and of their autogroup if the kernel has those. Each process has its own
-// session and so its own autogroup, and a thread's niceness only counts within that: see sched(7).
+// renice sets the niceness of all threads. It takes effect because all processes share one autogroup: see sched(7).
 func (s *scheduler) renice(niceness int) {
 	s.Helper()
-	autogroup := fmt.Sprintf("/proc/%d/autogroup", s.process.Cmd.Process.Pid)
-	if _, err := os.Stat(autogroup); err == nil {
-		require.NoError(s, os.WriteFile(autogroup, []byte(strconv.Itoa(niceness)), 0))
-	}
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", s.process.Cmd.Process.Pid))
 	require.NoError(s, err)
 	for _, thread := range threads {
