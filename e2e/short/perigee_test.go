@@ -77,12 +77,14 @@ type batchJob struct {
 	key string
 }
 
+const jobPrefix, shortJob = "bench/devel/", "short"
+
 func (s *perigeeScheduler) deployShort() batchJob {
-	return s.deployBatch("short", api.Spec{Command: *command})
+	return s.deployBatch(shortJob, api.Spec{Command: *command})
 }
 
 func (s *perigeeScheduler) deployBatch(name string, spec api.Spec) batchJob {
-	spec.Job, spec.Kind, spec.Resources = "bench/devel/"+name, api.KindBatch, taskResources
+	spec.Job, spec.Kind, spec.Resources = jobPrefix+name, api.KindBatch, taskResources
 	_, err := s.PutJob(s.Context(), &spec, client.PutOptions{})
 	require.NoError(s, err)
 	return batchJob{s, spec.Job}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 )
 
@@ -43,6 +44,9 @@ func BenchmarkBurst(b *testing.B) {
 // the previous run in its container, and cannot signal the executor.
 func (c *contestant) requireCleanStarts() {
 	const runs = 10
+	// On a slow Mesos, a burst leaves as many idle executors as an agent may have.
+	_, err := c.scheduler.RemoveJob(c.Context(), jobPrefix+shortJob, client.WriteOptions{})
+	require.NoError(c, err)
 	pids := filepath.Join(publicTempDir(c.B), "pids")
 	require.NoError(c, errors.Join(os.WriteFile(pids, nil, 0o600), os.Chmod(pids, 0o666)))
 	job := c.scheduler.deployBatch("clean", api.Spec{Command: fmt.Sprintf(`test ! -e left && ! ls .. && ! kill -0 $PPID &&
