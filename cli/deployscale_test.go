@@ -98,10 +98,34 @@ func TestScale_WaitFollowsTheSchedulersVerdict(t *testing.T) {
 
 func TestScale_WaitCountsUnconfirmedTasks(t *testing.T) {
 	t.Parallel()
-	job := api.Job{Instances: 2, Tasks: api.Counts{Ready: 1, Running: 2, Unconfirmed: 1},
-		Scale: &api.ScaleStatus{State: api.DeployInProgress, Ready: 1}}
-	_, out, _ := scaledAPI(t, job).run("scale", "web/devel/hello", "2", "--wait", "--timeout", "1s")
-	require.Contains(t, out, "1 of 2 instances ready (1 unconfirmed)")
+	job := api.Job{Instances: 2, Tasks: api.Counts{Ready: 1, Running: 2, Unconfirmed: 1, Failing: 1},
+		Scale: &api.ScaleStatus{State: api.DeployFailed, Ready: 1}}
+	_, _, errs := scaledAPI(t, job).run("scale", "web/devel/hello", "2", "--wait")
+	require.Contains(t, errs, "1 of 2 instances ready (1 unconfirmed)")
+}
+
+func TestScale_WarnsIfASuccessHasUnconfirmedTasks(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{
+		"scale":  {"scale", "web/devel/hello", "2", "--wait"},
+		"deploy": {"deploy", file(t, oneJob), "--stage", "devel"},
+		"group":  {"deploy", file(t, threeJobs)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			warningsWith := func(counts api.Counts) string {
+				code, _, errs := scaledAPI(t, api.Job{Instances: 2, Tasks: counts,
+					Scale: &api.ScaleStatus{State: api.DeploySucceeded, Ready: 2}}).run(args...)
+				require.Zero(t, code, errs)
+				return errs
+			}
+			require.NotContains(t, warningsWith(api.Counts{Ready: 2, Running: 2}), "unconfirmed")
+			require.Contains(t, warningsWith(api.Counts{Ready: 2, Running: 2, Unconfirmed: 1}),
+				"web/devel/hello has 1 unconfirmed task, which may be dead")
+			require.Contains(t, warningsWith(api.Counts{Ready: 2, Running: 2, UnconfirmedEndpoints: 2}),
+				"web/devel/hello has 2 unconfirmed tasks, which may be dead")
+		})
+	}
 }
 
 func TestScale_WaitFailsWithStatus1(t *testing.T) {

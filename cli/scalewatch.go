@@ -38,6 +38,9 @@ func (w *scaleWatch) run(ctx context.Context) (*api.Job, error) {
 		switch {
 		case err == nil:
 			if done, err := w.observe(ctx, job); done {
+				if err == nil {
+					warnUnconfirmed(w.output, job)
+				}
 				return job, err
 			}
 		case ctx.Err() == nil && isUnavailable(err):

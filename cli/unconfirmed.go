@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
@@ -12,10 +13,20 @@ func unconfirmedSuffix(j api.Job) string {
 	switch c := j.Tasks; {
 	case j.MesosAwaySince != nil && c.Running+c.Starting > 0:
 		return " (unconfirmed)"
-	case c.Unconfirmed+c.UnconfirmedEndpoints > 0:
-		return fmt.Sprintf(" (%d unconfirmed)", c.Unconfirmed+c.UnconfirmedEndpoints)
+	case countUnconfirmed(c) > 0:
+		return fmt.Sprintf(" (%d unconfirmed)", countUnconfirmed(c))
 	}
 	return ""
+}
+
+func countUnconfirmed(c api.Counts) int { return c.Unconfirmed + c.UnconfirmedEndpoints }
+
+// warnUnconfirmed qualifies a success, which may rest on the last known state of tasks.
+func warnUnconfirmed(o *output, j *api.Job) {
+	if n := countUnconfirmed(j.Tasks); n > 0 {
+		o.warn(fmt.Sprintf("%s has %s, which may be dead: `perigee explain %[1]s` says what to do",
+			j.Job, english.Count(n, "unconfirmed task")))
+	}
 }
 
 // printMesosAway says how old the state of a job is, if the scheduler has no master.
