@@ -121,9 +121,9 @@ func TestScale_WarnsIfASuccessHasUnconfirmedTasks(t *testing.T) {
 			}
 			require.NotContains(t, warningsWith(api.Counts{Ready: 2, Running: 2}), "unconfirmed")
 			require.Contains(t, warningsWith(api.Counts{Ready: 2, Running: 2, Unconfirmed: 1}),
-				"web/devel/hello has 1 unconfirmed task, which may be dead")
+				"1 task is unconfirmed, and may be dead: `perigee explain web/devel/hello`")
 			require.Contains(t, warningsWith(api.Counts{Ready: 2, Running: 2, UnconfirmedEndpoints: 2}),
-				"web/devel/hello has 2 unconfirmed tasks, which may be dead")
+				"2 tasks are unconfirmed, and may be dead: `perigee explain web/devel/hello`")
 		})
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
@@ -13,19 +12,16 @@ func unconfirmedSuffix(j api.Job) string {
 	switch c := j.Tasks; {
 	case j.MesosAwaySince != nil && c.Running+c.Starting > 0:
 		return " (unconfirmed)"
-	case countUnconfirmed(c) > 0:
-		return fmt.Sprintf(" (%d unconfirmed)", countUnconfirmed(c))
+	case staleness.CountUnconfirmed(c) > 0:
+		return fmt.Sprintf(" (%d unconfirmed)", staleness.CountUnconfirmed(c))
 	}
 	return ""
 }
 
-func countUnconfirmed(c api.Counts) int { return c.Unconfirmed + c.UnconfirmedEndpoints }
-
 // warnUnconfirmed qualifies a success, which may rest on the last known state of tasks.
 func warnUnconfirmed(o *output, j *api.Job) {
-	if n := countUnconfirmed(j.Tasks); n > 0 {
-		o.warn(fmt.Sprintf("%s has %s, which may be dead: `perigee explain %[1]s` says what to do",
-			j.Job, english.Count(n, "unconfirmed task")))
+	if warning := staleness.UnconfirmedWarning(j.Job, j.Tasks); warning != "" && !o.hasWarned(warning) {
+		o.warn(warning)
 	}
 }
 

@@ -31,8 +31,12 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	if r, d := v.Job(result.Job), v.Deploy(result.Job, result.Deploy); r != nil && d != nil {
 		out.Body.Deploy = s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks)
 	}
-	if _, isSpec := op.(core.PutJob); isSpec && !result.Began {
+	_, isSpec := op.(core.PutJob)
+	if isSpec && !result.Began {
 		out.Body.Scaling = scalingOf(v.Job(result.Job))
+	}
+	if isSpec && !result.Changed {
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, s.unchangedWarnings(v, result.Job))
 	}
 	if scaling := out.Body.Scaling; scaling != nil && scaling.State == api.DeploySucceeded && scaling.Reason != "" {
 		out.Body.Warnings = append(slices.Clip(out.Body.Warnings), scaling.Reason)

@@ -143,17 +143,22 @@ func (s groupHandlers) startGroup(
 	if err != nil {
 		return nil, err
 	}
+	before := s.Scheduler.View()
 	out, err := s.writeGroup(ctx, core.PutGroup{
 		Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, DeployPools: pools,
 		BasedOn: body.BasedOn,
 	})
-	if err == nil && out.Body.Changed {
+	if err != nil {
+		return nil, err
+	}
+	out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, s.unscaledWarnings(before, body.Specs))
+	if out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, slices.Concat(warnings...))
 	}
-	if err == nil && out.Replayed != "" {
+	if out.Replayed != "" {
 		replayOf(ctx, s.Scheduler.View()).correctGroup(&out.Body, body.Specs)
 	}
-	return out, err
+	return out, nil
 }
 
 func (s groupHandlers) cancelGroup(

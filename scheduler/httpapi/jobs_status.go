@@ -52,6 +52,10 @@ func scalingFailure(r *record.Job) string {
 	return fmt.Sprintf("%s has this spec, but %s; `perigee explain %[1]s` says why", r.Key, r.Scaling.Reason)
 }
 
+func unconfirmedTasks(v *engine.View, job string) []api.UnconfirmedTask {
+	return v.Observed.Unconfirmed(job, func(yield func(*record.Task) bool) { v.JobTasks(job, "", yield) })
+}
+
 // scalingOf returns nil if the job has no scaling, or is nil.
 func scalingOf(r *record.Job) *api.Scaling {
 	rec := r.GetScaling()

@@ -40,7 +40,7 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 		LastResult: attention.LastResult(r), Health: attention.JobHealth(v, r, facts, problems),
 		Attention: callerOf(ctx).redactAttention(problems),
 	}
-	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
+	unconfirmed := unconfirmedTasks(v, r.Key)
 	j.Tasks.Unconfirmed = len(unconfirmed)
 	j.MesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	if withSpec {
