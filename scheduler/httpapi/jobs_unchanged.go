@@ -13,8 +13,7 @@ import (
 // succeeds without waiting for them, although it may be the retry of one that gave up waiting.
 func (s *handlerDeps) unchangedWarnings(v *engine.View, job string) (warnings []string) {
 	r := v.Job(job)
-	isAtRest := r != nil && !r.Removing && v.Rollout(job) == nil // a deploy reports its own outcome
-	if !isAtRest {
+	if r == nil || r.Removing {
 		return nil
 	}
 	facts := s.finder.FactsOf(v, r)

@@ -95,3 +95,44 @@ func testUnchanged_IgnoresRuns(t *testing.T) {
 	bubble.Advance(time.Second)
 	require.Empty(t, w.put(job, spec).Warnings)
 }
+
+// blueGreenSpec returns a drainingSpec that keeps its previous set of tasks for hours.
+func blueGreenSpec(version string, instances int) string {
+	fields := fmt.Sprintf(`"./serve %s", "update": {"strategy": "blue-green", "keep": "3h"}`, version)
+	return strings.Replace(drainingSpec(drainingJob, instances), `"./serve"`, fields, 1)
+}
+
+func TestUnchanged_WarnsWhileASetIsKept(t *testing.T) {
+	bubble.Run(t, testUnchanged_WarnsWhileASetIsKept)
+}
+func testUnchanged_WarnsWhileASetIsKept(t *testing.T) {
+	w := begin(t)
+	w.put(drainingJob, blueGreenSpec("v1", 2))
+	w.awaitRunning(drainingJob, 2)
+	w.put(drainingJob, blueGreenSpec("v2", 2))
+	w.awaitRunning(drainingJob, 4)
+	bubble.Advance(time.Second)
+	require.Empty(t, w.put(drainingJob, blueGreenSpec("v2", 2)).Warnings, "the kept set is not surplus")
+
+	w.put(drainingJob, blueGreenSpec("v2", 1))
+	require.Contains(t, w.put(drainingJob, blueGreenSpec("v2", 1)).Warnings,
+		"2 surplus tasks have not stopped yet: `perigee explain web/test/shop` shows the current state")
+}
+
+func TestUnchanged_WarnsDuringADeploy(t *testing.T) { bubble.Run(t, testUnchanged_WarnsDuringADeploy) }
+func testUnchanged_WarnsDuringADeploy(t *testing.T) {
+	w := begin(t)
+	w.put(drainingJob, drainingSpec(drainingJob, 1))
+	task := w.awaitRunning(drainingJob, 1)[0]
+	slowSurge := strings.Replace(drainingSpec(drainingJob, 1), `{"after": 0}`,
+		`{"after": "1m"}, "update": {"surge": 1}`, 1)
+	w.put(drainingJob, slowSurge)
+	w.awaitRunning(drainingJob, 2)
+	require.Empty(t, w.put(drainingJob, slowSurge).Warnings, "a surge task is not surplus")
+
+	w.deliver(core.Agents{Recovered: []string{task.Agent}})
+	bubble.Advance(time.Second)
+	code, _, errs := w.runCLI("", "scale", drainingJob, "1")
+	require.Zero(t, code, errs)
+	require.Contains(t, errs, "2 tasks are unconfirmed")
+}
