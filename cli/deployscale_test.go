@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -125,6 +126,21 @@ func TestScale_WarnsIfASuccessHasUnconfirmedTasks(t *testing.T) {
 			require.Contains(t, warningsWith(api.Counts{Ready: 2, Running: 2, UnconfirmedEndpoints: 2}),
 				"2 tasks are unconfirmed, and may be dead: `perigee explain web/devel/hello`")
 		})
+	}
+}
+
+func TestScale_WaitDropsWarningsThatItOutlasts(t *testing.T) {
+	t.Parallel()
+	const warning = "1 surplus task has not stopped yet"
+	for _, changed := range []bool{false, true} {
+		code, out, errs := newFakeAPI(t, map[string]any{
+			"PUT " + helloPath + "/instances": api.Written{Changed: changed, Warnings: []string{warning}},
+			"GET " + helloPath:                api.Job{Instances: 2, Scale: &api.ScaleStatus{State: api.DeploySucceeded}},
+			"GET /v1/events":                  []*api.Deploy{},
+		}).run("scale", "web/devel/hello", "2", "--wait", "-o", "json")
+		require.Zero(t, code, errs)
+		require.Equal(t, changed, strings.Contains(out, warning), out)
+		require.Equal(t, changed, strings.Contains(errs, warning), errs)
 	}
 }
 

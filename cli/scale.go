@@ -52,6 +52,9 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 			}
 			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
 			if err == nil && wait {
+				if !w.Changed { // its warnings describe the tasks as they are before the wait
+					w.Warnings = nil
+				}
 				if !a.isJSON() { // the wait may be long, or fail
 					a.warn(w.Warnings...)
 					w.Warnings = nil
