@@ -56,7 +56,10 @@ func TestCleanedCache_IsReportedForRunningServices(t *testing.T) {
 	const advice = "exclude executor.cache_dir from cleaners, or set copy: true"
 	require.Contains(t, mountedRun.await("FAILED").Message, advice)
 	asksForReplacement := func(s status) bool { return s.State == "TASK_RUNNING" && s.report.Expires != "" }
-	require.Contains(t, mounted.awaitMatch("a request", asksForReplacement).report.Expires, advice)
+	// This task has lost its PEX_ROOT too, and may report that first.
+	mounted.awaitMatch("a request because of the artifact", func(s status) bool {
+		return asksForReplacement(s) && strings.Contains(s.report.Expires, advice)
+	})
 	mounted.agent.kill("task-1", -1)
 	mounted.await("KILLED")
 	pex.awaitMatch("a request", asksForReplacement)
