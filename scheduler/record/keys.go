@@ -3,7 +3,6 @@ package record
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -177,85 +176,6 @@ func AcceptedKey(job string, sequence uint64) string {
 
 // TokenKey returns the key of a token.
 func TokenKey(id string) string { return PrefixToken + id }
-
-// New returns an empty record of the type that belongs to key, or nil if this version does not know the type.
-func New(key string) proto.Message {
-	switch {
-	case key == KeyCluster:
-		return new(Cluster)
-	case key == KeyLeader:
-		return new(Leader)
-	case key == KeyWebhookTail:
-		return new(WebhookTail)
-	case key == KeyFirehose:
-		return new(WebhookCursor)
-	case strings.HasPrefix(key, PrefixTask):
-		return new(Task)
-	case strings.HasPrefix(key, PrefixRun):
-		return new(Run)
-	case strings.HasPrefix(key, PrefixJob):
-		return new(Job)
-	case strings.HasPrefix(key, PrefixDeploy):
-		return new(Deploy)
-	case strings.HasPrefix(key, PrefixRollout):
-		return new(Rollout)
-	case strings.HasPrefix(key, PrefixInstance):
-		return new(Instance)
-	case strings.HasPrefix(key, PrefixGroup):
-		return new(Group)
-	case strings.HasPrefix(key, PrefixIdempotency), strings.HasPrefix(key, PrefixReplyChunk):
-		return new(IdempotentReply)
-	case strings.HasPrefix(key, PrefixRecorder):
-		return new(Recorder)
-	case strings.HasPrefix(key, PrefixWebhook):
-		return new(Webhook)
-	case strings.HasPrefix(key, PrefixWebhookCursor):
-		return new(WebhookCursor)
-	case strings.HasPrefix(key, PrefixDeadLetter):
-		return new(DeadLetter)
-	case strings.HasPrefix(key, PrefixAgent):
-		return new(Agent)
-	case strings.HasPrefix(key, PrefixHold):
-		return new(Hold)
-	case strings.HasPrefix(key, PrefixAreaHold):
-		return new(AreaHold)
-	case strings.HasPrefix(key, PrefixQuota):
-		return new(Quota)
-	case strings.HasPrefix(key, PrefixStop):
-		return new(Stop)
-	case strings.HasPrefix(key, PrefixUpstreams):
-		return new(Upstreams)
-	case strings.HasPrefix(key, PrefixEstimate):
-		return new(Estimate)
-	case strings.HasPrefix(key, PrefixCoverage):
-		return new(Coverage)
-	case strings.HasPrefix(key, PrefixParameters):
-		return new(SharedParameters)
-	case strings.HasPrefix(key, PrefixVolume):
-		return new(Volume)
-	case strings.HasPrefix(key, PrefixPool):
-		return new(Pool)
-	case strings.HasPrefix(key, PrefixSecret):
-		return new(Secret)
-	case strings.HasPrefix(key, PrefixSealed):
-		return new(Sealed)
-	case strings.HasPrefix(key, PrefixRepository):
-		return new(Repository)
-	case strings.HasPrefix(key, PrefixToken):
-		return new(Token)
-	case key == KeySigningKeys:
-		return new(SigningKeys)
-	case strings.HasPrefix(key, PrefixJobGrants):
-		return new(JobGrants)
-	case key == KeySuspect, strings.HasPrefix(key, PrefixQuarantine):
-		return new(Quarantine)
-	case strings.HasPrefix(key, PrefixDeferred):
-		return new(DeferredUpdates)
-	case strings.HasPrefix(key, PrefixAccepted):
-		return new(AcceptedRuns)
-	}
-	return nil
-}
 
 // Decode decodes the record stored under key. It returns nil without an error if this version does not
 // know the type.
