@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
@@ -181,7 +182,7 @@ func (c *journalReader) apply(entries []entry) {
 	ep := c.epochOf(entries)
 	for _, e := range entries {
 		for _, p := range e.Puts {
-			m, err := record.Decode(p.Key, p.Value) // nil if this version does not know the type
+			m, err := migrate.Decode(p.Key, p.Value) // nil if this version does not know the type
 			if err != nil {
 				c.fail("entry %d: %v", e.Index, err)
 				continue

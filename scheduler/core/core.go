@@ -248,7 +248,8 @@ func (c *Core) finish() {
 func (c *Core) beginLeading(e Elected) {
 	c.elected, c.noExpiryUntil = &e, c.now+clockGracePeriod
 	if c.cluster == nil {
-		c.cluster = &record.Cluster{Incarnation: e.Incarnation, CreatedAt: c.now, FirstVersion: e.Version}
+		c.cluster = &record.Cluster{Incarnation: e.Incarnation, CreatedAt: c.now, FirstVersion: e.Version,
+			RecordVersion: record.Version}
 	}
 	c.seq = c.cluster.SequenceThrough
 	cluster := c.editCluster()

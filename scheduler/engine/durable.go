@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // History stores finished records and events after they leave the journal.
@@ -69,7 +70,7 @@ func historyOnlyRecords(group []*record.Entry) []record.Message {
 	var out []record.Message
 	for _, entry := range group {
 		for _, p := range entry.GetFinished() {
-			if m, err := record.Decode(p.GetKey(), p.GetValue()); err == nil && m != nil {
+			if m, err := migrate.Decode(p.GetKey(), p.GetValue()); err == nil && m != nil {
 				out = append(out, m)
 			}
 		}

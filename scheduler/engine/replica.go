@@ -3,9 +3,8 @@ package engine
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
 
@@ -232,7 +231,7 @@ func decodeEvents(incarnation string, group []*record.Entry) []Published {
 	for _, entry := range group {
 		for i, b := range entry.GetEvents() {
 			ev := new(record.Event)
-			if proto.Unmarshal(b, ev) == nil {
+			if migrate.Unmarshal(b, ev) == nil {
 				out = append(out, Published{EventID{incarnation, entry.GetIndex(), i}, ev})
 			}
 		}
@@ -253,7 +252,7 @@ type unknownRecord struct {
 }
 
 func decode(key string, value []byte) (record.Message, error) {
-	m, err := record.Decode(key, value)
+	m, err := migrate.Decode(key, value)
 	switch {
 	case err != nil:
 		return nil, &unreadableError{err}

@@ -29,6 +29,9 @@ const (
 // supervise runs one core after the other until the leadership ends. When one fails, it quarantines the cause and
 // loads the next from the durable state. The lease and the epoch stay.
 func (l *leadership) supervise(ctx context.Context, w *writer) error {
+	if err := l.migrate(ctx, w); err != nil {
+		return err
+	}
 	if err := l.quarantineSuspect(ctx, w); err != nil {
 		return err
 	}
@@ -162,6 +165,11 @@ func (l *leadership) writeQuarantine(ctx context.Context, w *writer, q *core.Qua
 		rec, event := q.Record(l.e.now().UnixMilli())
 		ready.Writes, ready.Events = append(ready.Writes, core.Write{Key: q.Key(), Record: rec}), []*record.Event{event}
 	}
+	return w.writeNow(ctx, ready)
+}
+
+// writeNow makes writes and events of the engine itself durable. The writer must not be running.
+func (w *writer) writeNow(ctx context.Context, ready core.Ready) error {
 	batch := []effects{{ready: ready}}
 	entry, f := w.buildEntry(batch)
 	if f != nil {

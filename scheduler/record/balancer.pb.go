@@ -32,8 +32,8 @@ type Upstreams struct {
 	Change        *UpstreamChange        `protobuf:"bytes,4,opt,name=change,proto3" json:"change,omitempty"`      // request in flight
 	Failures      uint32                 `protobuf:"varint,5,opt,name=failures,proto3" json:"failures,omitempty"` // failed requests in a row
 	RetryAt       int64                  `protobuf:"varint,6,opt,name=retry_at,proto3" json:"retry_at,omitempty"`
-	LastResponse  string                 `protobuf:"bytes,7,opt,name=last_response,json=said,proto3" json:"last_response,omitempty"` // last response of the load balancer
-	Replace       bool                   `protobuf:"varint,8,opt,name=replace,proto3" json:"replace,omitempty"`                      // the load balancer's content is unknown: the next request replaces all of it
+	LastResponse  string                 `protobuf:"bytes,7,opt,name=last_response,proto3" json:"last_response,omitempty"` // last response of the load balancer
+	Replace       bool                   `protobuf:"varint,8,opt,name=replace,proto3" json:"replace,omitempty"`            // the load balancer's content is unknown: the next request replaces all of it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,15 +288,15 @@ var File_scheduler_record_balancer_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_balancer_proto_rawDesc = "" +
 	"\n" +
-	"\x1fscheduler/record/balancer.proto\x12\x11perigee.record.v1\"\x90\x02\n" +
+	"\x1fscheduler/record/balancer.proto\x12\x11perigee.record.v1\"\x99\x02\n" +
 	"\tUpstreams\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\fR\aservice\x12-\n" +
 	"\x03all\x18\x03 \x03(\v2\x1b.perigee.record.v1.UpstreamR\x03all\x129\n" +
 	"\x06change\x18\x04 \x01(\v2!.perigee.record.v1.UpstreamChangeR\x06change\x12\x1a\n" +
 	"\bfailures\x18\x05 \x01(\rR\bfailures\x12\x1a\n" +
-	"\bretry_at\x18\x06 \x01(\x03R\bretry_at\x12\x1b\n" +
-	"\rlast_response\x18\a \x01(\tR\x04said\x12\x18\n" +
+	"\bretry_at\x18\x06 \x01(\x03R\bretry_at\x12$\n" +
+	"\rlast_response\x18\a \x01(\tR\rlast_response\x12\x18\n" +
 	"\areplace\x18\b \x01(\bR\areplace\"z\n" +
 	"\bUpstream\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +

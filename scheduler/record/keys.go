@@ -7,6 +7,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// Version is the version of today's records, which Cluster.RecordVersion stores. Package migrate raises older states to
+// it. Increase it with each release that needs a migration across records.
+const Version = 1
+
 // Keys of singleton records.
 const (
 	KeyCluster     = "cluster"
@@ -176,20 +180,6 @@ func AcceptedKey(job string, sequence uint64) string {
 
 // TokenKey returns the key of a token.
 func TokenKey(id string) string { return PrefixToken + id }
-
-// Decode decodes the record stored under key. It returns nil without an error if this version does not
-// know the type.
-func Decode(key string, value []byte) (proto.Message, error) {
-	m := New(key)
-	if m == nil {
-		return nil, nil
-	}
-	if err := proto.Unmarshal(value, m); err != nil {
-		return nil, fmt.Errorf("decode record %q: %w", key, err)
-	}
-	upgrade(m)
-	return m, nil
-}
 
 // Message is any record.
 type Message = proto.Message

@@ -1,6 +1,5 @@
 // Records are what the journal stores and scheduler/core works on directly. Field numbers are permanent:
-// add fields, but never renumber or reuse them. Readers keep fields that they do not know. A renamed field keeps its
-// old name as json_name, because `perigee state inspect --records` prints it.
+// add fields, but never renumber or reuse them. Readers keep fields that they do not know.
 //
 // Times are Unix milliseconds unless a comment says otherwise; 0 means "not yet".
 
@@ -807,15 +806,16 @@ type Cluster struct {
 	FrameworkId     string                 `protobuf:"bytes,2,opt,name=framework_id,proto3" json:"framework_id,omitempty"`          // assigned by Mesos, durable before the first launch
 	SequenceThrough uint64                 `protobuf:"varint,3,opt,name=sequence_through,proto3" json:"sequence_through,omitempty"` // sequence numbers up to this one may have been used in IDs
 	CreatedAt       int64                  `protobuf:"varint,4,opt,name=created_at,proto3" json:"created_at,omitempty"`
-	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`             // restores in the state's past, oldest first
-	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`          // restored, and the tasks in Mesos are not fully known yet: nothing is launched
-	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                 // random; schedulers authenticate each other with it and derive keys from it
-	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"`  // some agents have not reregistered since the master failed over; the leader knows which
-	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                   // absent until a leader has recorded it
-	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`         // each api.AttentionReason that an event has raised, and none has resolved
-	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`               // absent unless most agents have vanished together
-	RemovedJobs     []*RemovedJob          `protobuf:"bytes,150,rep,name=removed_jobs,proto3" json:"removed_jobs,omitempty"`   // the latest ones, oldest first
-	FirstVersion    string                 `protobuf:"bytes,190,opt,name=first_version,proto3" json:"first_version,omitempty"` // of the scheduler that created the cluster; empty up to 102349f9
+	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`                // restores in the state's past, oldest first
+	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`             // restored, and the tasks in Mesos are not fully known yet: nothing is launched
+	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                    // random; schedulers authenticate each other with it and derive keys from it
+	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"`     // some agents have not reregistered since the master failed over; the leader knows which
+	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                      // absent until a leader has recorded it
+	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`            // each api.AttentionReason that an event has raised, and none has resolved
+	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`                  // absent unless most agents have vanished together
+	RemovedJobs     []*RemovedJob          `protobuf:"bytes,150,rep,name=removed_jobs,proto3" json:"removed_jobs,omitempty"`      // the latest ones, oldest first
+	FirstVersion    string                 `protobuf:"bytes,190,opt,name=first_version,proto3" json:"first_version,omitempty"`    // of the scheduler that created the cluster; empty up to 102349f9
+	RecordVersion   uint32                 `protobuf:"varint,200,opt,name=record_version,proto3" json:"record_version,omitempty"` // of the state's records: see record.Version; 0 up to 7f30900c
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -939,6 +939,13 @@ func (x *Cluster) GetFirstVersion() string {
 		return x.FirstVersion
 	}
 	return ""
+}
+
+func (x *Cluster) GetRecordVersion() uint32 {
+	if x != nil {
+		return x.RecordVersion
+	}
+	return 0
 }
 
 // Outage is the loss of most agents at once; see package core/outage.
@@ -2432,13 +2439,13 @@ type Deploy struct {
 	Image      []byte                 `protobuf:"bytes,18,opt,name=image,proto3" json:"image,omitempty"` // JSON of api.ImageConfig: the settings of the spec's images
 	// Versions of the stored secrets whose changes are rolled out (on_change: deploy), by the names of the secrets.
 	Secrets       map[string]uint32 `protobuf:"bytes,19,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Signatures    []byte            `protobuf:"bytes,20,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                           // JSON of a list of api.Signature: who has signed what the spec runs
-	TaskDeploys   map[string]uint32 `protobuf:"bytes,25,rep,name=task_deploys,json=parts,proto3" json:"task_deploys,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // of a workflow: deploys of the jobs of its tasks, by task
-	Before        *BeforeRun        `protobuf:"bytes,26,opt,name=before,proto3" json:"before,omitempty"`                                                                                                   // unset if the deploy runs no update.before
-	HealthSkipped bool              `protobuf:"varint,27,opt,name=health_skipped,proto3" json:"health_skipped,omitempty"`                                                                                  // the job ignored its checks at some time during the rollout
-	EndedBy       string            `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`                                                                                              // the person who cancelled it or reversed its rollout
-	Origin        uint32            `protobuf:"varint,160,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                                 // of a bounce, or a change of secrets only: the deploy that brought its spec
-	Failure       *DeployFailure    `protobuf:"bytes,210,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                                // its last failure; unset if it had none, or an earlier version has failed it
+	Signatures    []byte            `protobuf:"bytes,20,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                // JSON of a list of api.Signature: who has signed what the spec runs
+	TaskDeploys   map[string]uint32 `protobuf:"bytes,25,rep,name=task_deploys,proto3" json:"task_deploys,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // of a workflow: deploys of the jobs of its tasks, by task
+	Before        *BeforeRun        `protobuf:"bytes,26,opt,name=before,proto3" json:"before,omitempty"`                                                                                        // unset if the deploy runs no update.before
+	HealthSkipped bool              `protobuf:"varint,27,opt,name=health_skipped,proto3" json:"health_skipped,omitempty"`                                                                       // the job ignored its checks at some time during the rollout
+	EndedBy       string            `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`                                                                                   // the person who cancelled it or reversed its rollout
+	Origin        uint32            `protobuf:"varint,160,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                      // of a bounce, or a change of secrets only: the deploy that brought its spec
+	Failure       *DeployFailure    `protobuf:"bytes,210,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                     // its last failure; unset if it had none, or an earlier version has failed it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2732,20 +2739,20 @@ type Rollout struct {
 	Job              string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Deploy           uint32                 `protobuf:"varint,2,opt,name=deploy,proto3" json:"deploy,omitempty"`
 	Phase            RolloutPhase           `protobuf:"varint,3,opt,name=phase,proto3,enum=perigee.record.v1.RolloutPhase" json:"phase,omitempty"`
-	Back             uint32                 `protobuf:"varint,4,opt,name=back,proto3" json:"back,omitempty"`                                           // deploy to roll back to after a failure; 0: none
-	InstancesBefore  uint32                 `protobuf:"varint,5,opt,name=instances_before,proto3" json:"instances_before,omitempty"`                   // wanted before the deploy
-	InstancesChanged bool                   `protobuf:"varint,6,opt,name=instances_changed,proto3" json:"instances_changed,omitempty"`                 // by the deploy, so a rollback restores instances_before
-	Step             uint32                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                                           // starts at 0
-	StepAt           int64                  `protobuf:"varint,8,opt,name=step_at,proto3" json:"step_at,omitempty"`                                     // when it began
-	ProgressAt       int64                  `protobuf:"varint,9,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                             // when this step last had more stable instances than ever before
-	MaxStable        uint32                 `protobuf:"varint,10,opt,name=max_stable,json=settled_most,proto3" json:"max_stable,omitempty"`            // stable instances at that time
-	StableAt         int64                  `protobuf:"varint,11,opt,name=stable_at,json=settled_at,proto3" json:"stable_at,omitempty"`                // since when all instances of the step have been stable; 0 if some are not
-	FirstStableAt    int64                  `protobuf:"varint,12,opt,name=first_stable_at,json=settled_first,proto3" json:"first_stable_at,omitempty"` // when all instances of the step were stable for the first time
-	GateAt           int64                  `protobuf:"varint,13,opt,name=gate_at,proto3" json:"gate_at,omitempty"`                                    // when the gate was first queried in this step
-	GateQueriedAt    int64                  `protobuf:"varint,14,opt,name=gate_queried_at,json=asked_at,proto3" json:"gate_queried_at,omitempty"`      // when the gate was last queried
-	GateResponse     string                 `protobuf:"bytes,15,opt,name=gate_response,json=gate_said,proto3" json:"gate_response,omitempty"`          // the gate's last response, or why there was none
-	Promoted         bool                   `protobuf:"varint,16,opt,name=promoted,proto3" json:"promoted,omitempty"`                                  // the step may end without promotion
-	PromotedFully    bool                   `protobuf:"varint,17,opt,name=promoted_fully,proto3" json:"promoted_fully,omitempty"`                      // all later steps may end without promotion, too
+	Back             uint32                 `protobuf:"varint,4,opt,name=back,proto3" json:"back,omitempty"`                           // deploy to roll back to after a failure; 0: none
+	InstancesBefore  uint32                 `protobuf:"varint,5,opt,name=instances_before,proto3" json:"instances_before,omitempty"`   // wanted before the deploy
+	InstancesChanged bool                   `protobuf:"varint,6,opt,name=instances_changed,proto3" json:"instances_changed,omitempty"` // by the deploy, so a rollback restores instances_before
+	Step             uint32                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                           // starts at 0
+	StepAt           int64                  `protobuf:"varint,8,opt,name=step_at,proto3" json:"step_at,omitempty"`                     // when it began
+	ProgressAt       int64                  `protobuf:"varint,9,opt,name=progress_at,proto3" json:"progress_at,omitempty"`             // when this step last had more stable instances than ever before
+	MaxStable        uint32                 `protobuf:"varint,10,opt,name=max_stable,proto3" json:"max_stable,omitempty"`              // stable instances at that time
+	StableAt         int64                  `protobuf:"varint,11,opt,name=stable_at,proto3" json:"stable_at,omitempty"`                // since when all instances of the step have been stable; 0 if some are not
+	FirstStableAt    int64                  `protobuf:"varint,12,opt,name=first_stable_at,proto3" json:"first_stable_at,omitempty"`    // when all instances of the step were stable for the first time
+	GateAt           int64                  `protobuf:"varint,13,opt,name=gate_at,proto3" json:"gate_at,omitempty"`                    // when the gate was first queried in this step
+	GateQueriedAt    int64                  `protobuf:"varint,14,opt,name=gate_queried_at,proto3" json:"gate_queried_at,omitempty"`    // when the gate was last queried
+	GateResponse     string                 `protobuf:"bytes,15,opt,name=gate_response,proto3" json:"gate_response,omitempty"`         // the gate's last response, or why there was none
+	Promoted         bool                   `protobuf:"varint,16,opt,name=promoted,proto3" json:"promoted,omitempty"`                  // the step may end without promotion
+	PromotedFully    bool                   `protobuf:"varint,17,opt,name=promoted_fully,proto3" json:"promoted_fully,omitempty"`      // all later steps may end without promotion, too
 	Paused           bool                   `protobuf:"varint,18,opt,name=paused,proto3" json:"paused,omitempty"`
 	PauseReason      string                 `protobuf:"bytes,19,opt,name=pause_reason,proto3" json:"pause_reason,omitempty"`
 	PauseFailure     string                 `protobuf:"bytes,90,opt,name=pause_failure,proto3" json:"pause_failure,omitempty"` // the failure that paused it, if failed_at equals paused_at
@@ -3348,9 +3355,9 @@ type GroupMember struct {
 	Began           bool                    `protobuf:"varint,7,opt,name=began,proto3" json:"began,omitempty"`
 	Changed         bool                    `protobuf:"varint,8,opt,name=changed,proto3" json:"changed,omitempty"` // its deploy changed something that can be undone
 	InstancesBefore uint32                  `protobuf:"varint,9,opt,name=instances_before,proto3" json:"instances_before,omitempty"`
-	Image           []byte                  `protobuf:"bytes,10,opt,name=image,proto3" json:"image,omitempty"`                                                                                                      // JSON of api.ImageConfig, until its deploy begins
-	Signatures      []byte                  `protobuf:"bytes,11,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                            // JSON of a list of api.Signature, until then
-	CheckedTasks    map[string]*CheckedTask `protobuf:"bytes,12,rep,name=checked_tasks,json=parts,proto3" json:"checked_tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of a workflow, by task, until then
+	Image           []byte                  `protobuf:"bytes,10,opt,name=image,proto3" json:"image,omitempty"`                                                                                           // JSON of api.ImageConfig, until its deploy begins
+	Signatures      []byte                  `protobuf:"bytes,11,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                 // JSON of a list of api.Signature, until then
+	CheckedTasks    map[string]*CheckedTask `protobuf:"bytes,12,rep,name=checked_tasks,proto3" json:"checked_tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of a workflow, by task, until then
 	ScaleBefore     *ScaleSnapshot          `protobuf:"bytes,13,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
 	BasedOn         uint64                  `protobuf:"varint,150,opt,name=based_on,proto3" json:"based_on,omitempty"`          // the revision that the group gave the job's intent; 0 from a release without intents
 	SupersededBy    string                  `protobuf:"bytes,151,opt,name=superseded_by,proto3" json:"superseded_by,omitempty"` // a later submission, such as "a deploy by ann"
@@ -3626,16 +3633,16 @@ type Run struct {
 	Resources   *RunResources          `protobuf:"bytes,31,opt,name=resources,proto3" json:"resources,omitempty"`                                                               // that it was started with, in place of the spec's; unset if it has none
 	Values      []byte                 `protobuf:"bytes,40,opt,name=values,proto3" json:"values,omitempty"`                                                                     // JSON of its task's output values, by name
 	Shared      string                 `protobuf:"bytes,50,opt,name=shared,proto3" json:"shared,omitempty"`                                                                     // ID of the job's SharedParameters with its other parameters; "" if it has all itself
-	Parent      *Parent                `protobuf:"bytes,41,opt,name=parent,json=part,proto3" json:"parent,omitempty"`                                                           // of a workflow; unset for other runs
+	Parent      *Parent                `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                                                     // of a workflow; unset for other runs
 	// For runs of workflows.
-	Since            int64           `protobuf:"varint,42,opt,name=since,proto3" json:"since,omitempty"`                            // start of the interval that ends with instant (Unix seconds)
-	MaxParallel      uint32          `protobuf:"varint,43,opt,name=max_parallel,json=abreast,proto3" json:"max_parallel,omitempty"` // how many runs of its group may be active at a time; 0 if the schedule decides
-	Resolved         []*ResolvedTask `protobuf:"bytes,44,rep,name=resolved,json=settled,proto3" json:"resolved,omitempty"`
-	TimedOut         bool            `protobuf:"varint,45,opt,name=timed_out,json=overdue,proto3" json:"timed_out,omitempty"`                     // stopped because it took longer than its timeout
-	SkipUpstreamWait bool            `protobuf:"varint,46,opt,name=skip_upstream_wait,json=unawaited,proto3" json:"skip_upstream_wait,omitempty"` // does not wait for other jobs
-	ChildRuns        uint32          `protobuf:"varint,47,opt,name=child_runs,json=parts,proto3" json:"child_runs,omitempty"`                     // number of child runs, once it has ended
-	Zone             string          `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`                                             // IANA time zone of the interval
-	Progress         *Progress       `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`                                     // unset until it begins, and if an earlier version ran it
+	Since            int64           `protobuf:"varint,42,opt,name=since,proto3" json:"since,omitempty"`               // start of the interval that ends with instant (Unix seconds)
+	MaxParallel      uint32          `protobuf:"varint,43,opt,name=max_parallel,proto3" json:"max_parallel,omitempty"` // how many runs of its group may be active at a time; 0 if the schedule decides
+	Resolved         []*ResolvedTask `protobuf:"bytes,44,rep,name=resolved,proto3" json:"resolved,omitempty"`
+	TimedOut         bool            `protobuf:"varint,45,opt,name=timed_out,proto3" json:"timed_out,omitempty"`                   // stopped because it took longer than its timeout
+	SkipUpstreamWait bool            `protobuf:"varint,46,opt,name=skip_upstream_wait,proto3" json:"skip_upstream_wait,omitempty"` // does not wait for other jobs
+	ChildRuns        uint32          `protobuf:"varint,47,opt,name=child_runs,proto3" json:"child_runs,omitempty"`                 // number of child runs, once it has ended
+	Zone             string          `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`                              // IANA time zone of the interval
+	Progress         *Progress       `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`                      // unset until it begins, and if an earlier version ran it
 	TimedOutAt       int64           `protobuf:"varint,53,opt,name=timed_out_at,proto3" json:"timed_out_at,omitempty"`
 	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`                // while it waits: its dependency cannot be met without user action
 	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`          // for a manual run of a cron: the due time that it stands for (Unix seconds)
@@ -4925,7 +4932,7 @@ type Task struct {
 	Infrastructure  bool   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
 	Replace         bool   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
 	MustRestart     bool   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	OnlyTask        bool   `protobuf:"varint,100,opt,name=only_task,json=sole,proto3" json:"only_task,omitempty"`      // created during a deploy or rollback as the only task of its instance; for earlier releases
+	OnlyTask        bool   `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                // created during a deploy or rollback as the only task of its instance; for earlier releases
 	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has overlapped with it
 	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
 	AnswersPings    bool   `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`        // its executor has said so in a report
@@ -4977,7 +4984,7 @@ type Task struct {
 	Pin          string  `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`         // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	HeldAgent   *string    `protobuf:"bytes,67,opt,name=held_agent,json=keeps,proto3,oneof" json:"held_agent,omitempty"`
+	HeldAgent   *string    `protobuf:"bytes,67,opt,name=held_agent,proto3,oneof" json:"held_agent,omitempty"`
 	ReplaceWait *string    `protobuf:"bytes,88,opt,name=replace_wait,proto3,oneof" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
 	Outputs     uint32     `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
 	NoOutputs   uint32     `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
@@ -6443,7 +6450,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x9c\x04\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xc5\x04\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -6459,7 +6466,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tattention\x18n \x03(\tR\tattention\x121\n" +
 	"\x06outage\x18d \x01(\v2\x19.perigee.record.v1.OutageR\x06outage\x12B\n" +
 	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\x12%\n" +
-	"\rfirst_version\x18\xbe\x01 \x01(\tR\rfirst_version\"\xa0\x01\n" +
+	"\rfirst_version\x18\xbe\x01 \x01(\tR\rfirst_version\x12'\n" +
+	"\x0erecord_version\x18\xc8\x01 \x01(\rR\x0erecord_version\"\xa0\x01\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\"\n" +
 	"\flast_loss_at\x18\x02 \x01(\x03R\flast_loss_at\x12\x16\n" +
@@ -6606,7 +6614,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\xcd\b\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\xd4\b\n" +
 	"\x06Deploy\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
@@ -6634,8 +6642,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\asecrets\x18\x13 \x03(\v2&.perigee.record.v1.Deploy.SecretsEntryR\asecrets\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x14 \x01(\fR\n" +
-	"signatures\x12G\n" +
-	"\ftask_deploys\x18\x19 \x03(\v2*.perigee.record.v1.Deploy.TaskDeploysEntryR\x05parts\x124\n" +
+	"signatures\x12N\n" +
+	"\ftask_deploys\x18\x19 \x03(\v2*.perigee.record.v1.Deploy.TaskDeploysEntryR\ftask_deploys\x124\n" +
 	"\x06before\x18\x1a \x01(\v2\x1c.perigee.record.v1.BeforeRunR\x06before\x12&\n" +
 	"\x0ehealth_skipped\x18\x1b \x01(\bR\x0ehealth_skipped\x12\x1b\n" +
 	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x12\x17\n" +
@@ -6655,7 +6663,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xee\x10\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf8\x10\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -6665,16 +6673,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x11instances_changed\x18\x06 \x01(\bR\x11instances_changed\x12\x12\n" +
 	"\x04step\x18\a \x01(\rR\x04step\x12\x18\n" +
 	"\astep_at\x18\b \x01(\x03R\astep_at\x12 \n" +
-	"\vprogress_at\x18\t \x01(\x03R\vprogress_at\x12 \n" +
+	"\vprogress_at\x18\t \x01(\x03R\vprogress_at\x12\x1e\n" +
 	"\n" +
 	"max_stable\x18\n" +
-	" \x01(\rR\fsettled_most\x12\x1d\n" +
-	"\tstable_at\x18\v \x01(\x03R\n" +
-	"settled_at\x12&\n" +
-	"\x0ffirst_stable_at\x18\f \x01(\x03R\rsettled_first\x12\x18\n" +
-	"\agate_at\x18\r \x01(\x03R\agate_at\x12!\n" +
-	"\x0fgate_queried_at\x18\x0e \x01(\x03R\basked_at\x12 \n" +
-	"\rgate_response\x18\x0f \x01(\tR\tgate_said\x12\x1a\n" +
+	" \x01(\rR\n" +
+	"max_stable\x12\x1c\n" +
+	"\tstable_at\x18\v \x01(\x03R\tstable_at\x12(\n" +
+	"\x0ffirst_stable_at\x18\f \x01(\x03R\x0ffirst_stable_at\x12\x18\n" +
+	"\agate_at\x18\r \x01(\x03R\agate_at\x12(\n" +
+	"\x0fgate_queried_at\x18\x0e \x01(\x03R\x0fgate_queried_at\x12$\n" +
+	"\rgate_response\x18\x0f \x01(\tR\rgate_response\x12\x1a\n" +
 	"\bpromoted\x18\x10 \x01(\bR\bpromoted\x12&\n" +
 	"\x0epromoted_fully\x18\x11 \x01(\bR\x0epromoted_fully\x12\x16\n" +
 	"\x06paused\x18\x12 \x01(\bR\x06paused\x12\"\n" +
@@ -6752,7 +6760,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x06\n" +
 	"\vGroupMember\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x16\n" +
@@ -6767,8 +6775,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\v \x01(\fR\n" +
-	"signatures\x12N\n" +
-	"\rchecked_tasks\x18\f \x03(\v20.perigee.record.v1.GroupMember.CheckedTasksEntryR\x05parts\x12D\n" +
+	"signatures\x12V\n" +
+	"\rchecked_tasks\x18\f \x03(\v20.perigee.record.v1.GroupMember.CheckedTasksEntryR\rchecked_tasks\x12D\n" +
 	"\fscale_before\x18\r \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x12\x1b\n" +
 	"\bbased_on\x18\x96\x01 \x01(\x04R\bbased_on\x12%\n" +
 	"\rsuperseded_by\x18\x97\x01 \x01(\tR\rsuperseded_by\x12\x17\n" +
@@ -6785,7 +6793,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xcc\x0e\n" +
+	"signatures\"\xe4\x0e\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -6822,15 +6830,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06memory\x18\x1e \x01(\rR\x06memory\x12=\n" +
 	"\tresources\x18\x1f \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
 	"\x06values\x18( \x01(\fR\x06values\x12\x16\n" +
-	"\x06shared\x182 \x01(\tR\x06shared\x12/\n" +
-	"\x06parent\x18) \x01(\v2\x19.perigee.record.v1.ParentR\x04part\x12\x14\n" +
-	"\x05since\x18* \x01(\x03R\x05since\x12\x1d\n" +
-	"\fmax_parallel\x18+ \x01(\rR\aabreast\x12:\n" +
-	"\bresolved\x18, \x03(\v2\x1f.perigee.record.v1.ResolvedTaskR\asettled\x12\x1a\n" +
-	"\ttimed_out\x18- \x01(\bR\aoverdue\x12%\n" +
-	"\x12skip_upstream_wait\x18. \x01(\bR\tunawaited\x12\x19\n" +
+	"\x06shared\x182 \x01(\tR\x06shared\x121\n" +
+	"\x06parent\x18) \x01(\v2\x19.perigee.record.v1.ParentR\x06parent\x12\x14\n" +
+	"\x05since\x18* \x01(\x03R\x05since\x12\"\n" +
+	"\fmax_parallel\x18+ \x01(\rR\fmax_parallel\x12;\n" +
+	"\bresolved\x18, \x03(\v2\x1f.perigee.record.v1.ResolvedTaskR\bresolved\x12\x1c\n" +
+	"\ttimed_out\x18- \x01(\bR\ttimed_out\x12.\n" +
+	"\x12skip_upstream_wait\x18. \x01(\bR\x12skip_upstream_wait\x12\x1e\n" +
 	"\n" +
-	"child_runs\x18/ \x01(\rR\x05parts\x12\x12\n" +
+	"child_runs\x18/ \x01(\rR\n" +
+	"child_runs\x12\x12\n" +
 	"\x04zone\x183 \x01(\tR\x04zone\x127\n" +
 	"\bprogress\x184 \x01(\v2\x1b.perigee.record.v1.ProgressR\bprogress\x12\"\n" +
 	"\ftimed_out_at\x185 \x01(\x03R\ftimed_out_at\x12\x18\n" +
@@ -6934,7 +6943,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xfb\x19\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x85\x1a\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -6980,8 +6989,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\astarted\x18\x1e \x01(\bR\astarted\x12&\n" +
 	"\x0einfrastructure\x18\x1f \x01(\bR\x0einfrastructure\x12\x18\n" +
 	"\areplace\x18* \x01(\bR\areplace\x12\"\n" +
-	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x17\n" +
-	"\tonly_task\x18d \x01(\bR\x04sole\x12\x1f\n" +
+	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x1c\n" +
+	"\tonly_task\x18d \x01(\bR\tonly_task\x12\x1f\n" +
 	"\n" +
 	"overlapped\x18\xb4\x01 \x01(\bR\n" +
 	"overlapped\x12\x1c\n" +
@@ -7029,9 +7038,10 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
 	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
 	"\x04home\x180 \x01(\tH\x03R\x04home\x88\x01\x01\x12\x10\n" +
-	"\x03pin\x18A \x01(\tR\x03pin\x12\x1e\n" +
+	"\x03pin\x18A \x01(\tR\x03pin\x12#\n" +
 	"\n" +
-	"held_agent\x18C \x01(\tH\x04R\x05keeps\x88\x01\x01\x12'\n" +
+	"held_agent\x18C \x01(\tH\x04R\n" +
+	"held_agent\x88\x01\x01\x12'\n" +
 	"\freplace_wait\x18X \x01(\tH\x05R\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +

@@ -387,12 +387,12 @@ type WebhookCursor struct {
 	Failures      uint32                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`           // failures in a row
 	RetryAt       int64                  `protobuf:"varint,7,opt,name=retry_at,proto3" json:"retry_at,omitempty"`           // no attempts before this time
 	LastError     string                 `protobuf:"bytes,8,opt,name=last_error,proto3" json:"last_error,omitempty"`
-	Delivered     uint64                 `protobuf:"varint,9,opt,name=delivered,proto3" json:"delivered,omitempty"`          // this count and the others may lag by a minute
-	Failed        uint64                 `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`               // failed attempts
-	Dropped       uint64                 `protobuf:"varint,11,opt,name=dropped,json=untold,proto3" json:"dropped,omitempty"` // pending events whose content was already gone
-	Gaps          []*WebhookGap          `protobuf:"bytes,12,rep,name=gaps,proto3" json:"gaps,omitempty"`                    // only the latest
-	DeliveredAt   int64                  `protobuf:"varint,13,opt,name=delivered_at,proto3" json:"delivered_at,omitempty"`   // last success; may lag by a minute
-	Probes        uint32                 `protobuf:"varint,14,opt,name=probes,proto3" json:"probes,omitempty"`               // failed probes in a row, while only one event at a time is tried; 0 in normal operation
+	Delivered     uint64                 `protobuf:"varint,9,opt,name=delivered,proto3" json:"delivered,omitempty"`        // this count and the others may lag by a minute
+	Failed        uint64                 `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`             // failed attempts
+	Dropped       uint64                 `protobuf:"varint,11,opt,name=dropped,proto3" json:"dropped,omitempty"`           // pending events whose content was already gone
+	Gaps          []*WebhookGap          `protobuf:"bytes,12,rep,name=gaps,proto3" json:"gaps,omitempty"`                  // only the latest
+	DeliveredAt   int64                  `protobuf:"varint,13,opt,name=delivered_at,proto3" json:"delivered_at,omitempty"` // last success; may lag by a minute
+	Probes        uint32                 `protobuf:"varint,14,opt,name=probes,proto3" json:"probes,omitempty"`             // failed probes in a row, while only one event at a time is tried; 0 in normal operation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,7 +818,7 @@ const file_scheduler_record_webhook_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\aordinal\x18\x03 \x01(\rR\aordinal\"D\n" +
 	"\vWebhookTail\x125\n" +
-	"\athrough\x18\x01 \x01(\v2\x1b.perigee.record.v1.PositionR\athrough\"\xea\x03\n" +
+	"\athrough\x18\x01 \x01(\v2\x1b.perigee.record.v1.PositionR\athrough\"\xeb\x03\n" +
 	"\rWebhookCursor\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\athrough\x18\x02 \x01(\v2\x1b.perigee.record.v1.PositionR\athrough\x12\x18\n" +
@@ -832,8 +832,8 @@ const file_scheduler_record_webhook_proto_rawDesc = "" +
 	"last_error\x12\x1c\n" +
 	"\tdelivered\x18\t \x01(\x04R\tdelivered\x12\x16\n" +
 	"\x06failed\x18\n" +
-	" \x01(\x04R\x06failed\x12\x17\n" +
-	"\adropped\x18\v \x01(\x04R\x06untold\x121\n" +
+	" \x01(\x04R\x06failed\x12\x18\n" +
+	"\adropped\x18\v \x01(\x04R\adropped\x121\n" +
 	"\x04gaps\x18\f \x03(\v2\x1d.perigee.record.v1.WebhookGapR\x04gaps\x12\"\n" +
 	"\fdelivered_at\x18\r \x01(\x03R\fdelivered_at\x12\x16\n" +
 	"\x06probes\x18\x0e \x01(\rR\x06probes\"\x92\x01\n" +

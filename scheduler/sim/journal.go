@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // journal is the durable state: the records, encoded as in the real journal, and the epoch that fences deposed leaders.
@@ -59,7 +60,7 @@ func (j *journal) lead(x *session) (epoch, index uint64, ok bool) {
 func (j *journal) all() iter.Seq2[string, core.Record] {
 	return func(yield func(string, core.Record) bool) {
 		for _, key := range slices.Sorted(maps.Keys(j.records)) {
-			m, err := record.Decode(key, j.records[key])
+			m, err := migrate.Decode(key, j.records[key])
 			if err != nil {
 				panic(violation(fmt.Sprintf("record %s: %v", key, err)))
 			}

@@ -21,6 +21,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
 
@@ -106,7 +107,7 @@ func (c *cluster) failOver() {
 	var err error
 	c.core, err = core.Load(core.Config{}, func(yield func(string, core.Record) bool) {
 		for key, value := range c.View().Records("") {
-			r, err := record.Decode(key, value)
+			r, err := migrate.Decode(key, value)
 			must(err)
 			if !yield(key, r) {
 				return

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/flate"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // Limits of a block of events. The time limit lets queries find blocks by time.
@@ -169,7 +169,7 @@ func unpackBlock(incarnation string, firstIndex uint64, body []byte) ([]engine.P
 			return nil, errCorruptBlock
 		}
 		e := new(record.Event)
-		if err := proto.Unmarshal(raw[:numbers[2]], e); err != nil {
+		if err := migrate.Unmarshal(raw[:numbers[2]], e); err != nil {
 			return nil, fmt.Errorf("%w: %w", errCorruptBlock, err)
 		}
 		raw = raw[numbers[2]:]

@@ -9,10 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // queryTimeout limits a query.
@@ -116,12 +115,12 @@ func (r *reader) decode(ctx context.Context, k kind, f *resultRow) (record.Messa
 		return r.decodeTask(ctx, f, job, data)
 	case runs:
 		m := new(record.Run)
-		err = proto.Unmarshal(data, m)
+		err = migrate.Unmarshal(data, m)
 		m.Job = job
 		return m, err
 	default:
 		m := new(record.Deploy)
-		err = proto.Unmarshal(data, m)
+		err = migrate.Unmarshal(data, m)
 		m.Job = job
 		return m, err
 	}
@@ -129,7 +128,7 @@ func (r *reader) decode(ctx context.Context, k kind, f *resultRow) (record.Messa
 
 func (r *reader) decodeTask(ctx context.Context, f *resultRow, job string, data []byte) (record.Message, error) {
 	t := new(record.Task)
-	if err := proto.Unmarshal(data, t); err != nil {
+	if err := migrate.Unmarshal(data, t); err != nil {
 		return nil, err
 	}
 	t.Job = job

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
 )
 
@@ -183,7 +184,7 @@ func (r *restorer) warnOfLoadBalancers() {
 func recordsOf[M record.Message](s *contents.State, prefix string) iter.Seq2[string, M] {
 	return func(yield func(string, M) bool) {
 		for key, value := range s.Records(prefix) {
-			decoded, _ := record.Decode(key, value) // damage in the replaced state must not prevent a restore
+			decoded, _ := migrate.Decode(key, value) // damage in the replaced state must not prevent a restore
 			if m, ok := decoded.(M); ok && !yield(key, m) {
 				return
 			}
@@ -194,7 +195,7 @@ func recordsOf[M record.Message](s *contents.State, prefix string) iter.Seq2[str
 // recordOf returns nil if a record is missing or unreadable.
 func recordOf[M record.Message](s *contents.State, key string) (m M) {
 	if value := s.Get(key); value != nil {
-		decoded, _ := record.Decode(key, value)
+		decoded, _ := migrate.Decode(key, value)
 		m, _ = decoded.(M)
 	}
 	return m

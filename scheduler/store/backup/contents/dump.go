@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // dumpLine is a record in readable form. A record of an unknown type keeps its encoding.
@@ -24,7 +25,7 @@ func Dump(out io.Writer, s *State, prefix string) error {
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false)
 	for key, value := range s.Records(prefix) {
-		m, err := record.Decode(key, value)
+		m, err := migrate.Decode(key, value)
 		if err != nil {
 			return err
 		}

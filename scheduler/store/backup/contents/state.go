@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
@@ -102,7 +103,7 @@ func (s *State) Records(prefix string) iter.Seq2[string, []byte] {
 func (s *State) Decoded() iter.Seq2[string, record.Message] {
 	return func(yield func(string, record.Message) bool) {
 		for key, value := range s.Records("") {
-			if m, err := record.Decode(key, value); err == nil && m != nil && !yield(key, m) {
+			if m, err := migrate.Decode(key, value); err == nil && m != nil && !yield(key, m) {
 				return
 			}
 		}

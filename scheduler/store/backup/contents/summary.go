@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 )
 
@@ -64,7 +65,7 @@ func Summarize(h backup.Header, s *State) (*Summary, error) {
 		out: &Summary{Header: h, Tasks: map[string]int{}}, kinds: map[string]*KindSize{}, jobs: map[string]*Job{},
 	}
 	for key, value := range s.Records("") {
-		m, err := record.Decode(key, value)
+		m, err := migrate.Decode(key, value)
 		if err != nil {
 			return nil, err
 		}
@@ -204,12 +205,16 @@ func Verify(s *State) error {
 	return err
 }
 
-// Load returns a core with the state.
+// Load returns a core with the state, after its migration.
 func (s *State) Load(c core.Config) (*core.Core, error) {
+	s, err := s.Migrated()
+	if err != nil {
+		return nil, err
+	}
 	var decodeErr error
 	loaded, err := core.Load(c, func(yield func(string, core.Record) bool) {
 		for key, value := range s.Records("") {
-			m, err := record.Decode(key, value)
+			m, err := migrate.Decode(key, value)
 			if err != nil {
 				decodeErr = err
 				return

@@ -1,23 +1,27 @@
-package record
+package migrate
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // FuzzDecode decodes records that may be damaged. It must return an error or a record that survives
 // another round trip.
 func FuzzDecode(f *testing.F) {
-	task := &Task{Id: "abcd-000001", Job: "web/prod/site", State: TaskState_TASK_STATE_RUNNING, Ports: []uint32{31000},
+	task := &record.Task{Id: "abcd-000001", Job: "web/prod/site", State: record.TaskState_TASK_STATE_RUNNING,
+		Ports:    []uint32{31000},
 		PlacedOn: map[string]string{"rack": "r1"}}
 	for key, m := range map[string]proto.Message{
-		TaskKey(task.Id): task, JobKey("web/prod/site"): &Job{Key: "web/prod/site", Instances: 2},
-		RunKey("ci/prod/build", "x"):  &Run{Parameters: map[string]string{"a": "b"}},
-		KeyCluster:                    &Cluster{Incarnation: "abcd"},
-		DeployKey("web/prod/site", 3): &Deploy{Spec: []byte("{}")},
-		IdempotencyKey("k"):           &IdempotentReply{Body: []byte("x")},
+		record.TaskKey(task.Id):              task,
+		record.JobKey("web/prod/site"):       &record.Job{Key: "web/prod/site", Instances: 2},
+		record.RunKey("ci/prod/build", "x"):  &record.Run{Parameters: map[string]string{"a": "b"}},
+		record.KeyCluster:                    &record.Cluster{Incarnation: "abcd"},
+		record.DeployKey("web/prod/site", 3): &record.Deploy{Spec: []byte("{}")},
+		record.IdempotencyKey("k"):           &record.IdempotentReply{Body: []byte("x")},
 	} {
 		b, err := proto.Marshal(m)
 		require.NoError(f, err)
@@ -34,7 +38,7 @@ func FuzzDecode(f *testing.F) {
 		second, err := Decode(key, b)
 		require.NoError(t, err)
 		require.True(t, proto.Equal(m, second))
-		if task, ok := m.(*Task); ok {
+		if task, ok := m.(*record.Task); ok {
 			task.Moments()
 			require.True(t, proto.Equal(task, task.Copy()))
 		}

@@ -1,0 +1,8 @@
+// Package migrate turns the records of every release into today's, so that no other package needs to know older ones.
+//
+// Decode and Unmarshal upgrade a single record or event whenever it is read, from a journal, a backup or the history.
+// State covers facts that depend on other records. Its writes are stored once, by the first leader of a new
+// record.Version, or by a restore.
+//
+// The package is pure, like core.
+package migrate

@@ -1,0 +1,36 @@
+package migrate
+
+import (
+	"fmt"
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Write puts a record, or deletes it if Record is nil.
+type Write struct {
+	Key    string
+	Record record.Message
+}
+
+// Change is a set of writes that must be stored together.
+type Change []Write
+
+// State returns the changes that bring a state up to record.Version, or none if it is current or empty. It fails for a
+// state of a later release. records must come from Decode, and are not modified.
+//
+// The caller stores the changes in order. The last one sets the version, so if it stops early, State returns the rest.
+func State(cluster *record.Cluster, records iter.Seq2[string, record.Message]) ([]Change, error) {
+	switch {
+	case cluster == nil || cluster.RecordVersion == record.Version:
+		return nil, nil
+	case cluster.RecordVersion > record.Version:
+		return nil, fmt.Errorf("the state has records of version %d, but this program knows only up to version %d: "+
+			"use the release that wrote it, or a later one", cluster.RecordVersion, record.Version)
+	}
+	current := proto.CloneOf(cluster)
+	current.RecordVersion = record.Version
+	return []Change{{{record.KeyCluster, current}}}, nil
+}
