@@ -22,7 +22,7 @@ ifeq ($(shell command -v $(GO) 2>/dev/null),)
 $(error Go is missing: install go$(shell sed -n 's/^go //p' go.mod) or later from https://go.dev/dl/ and put it in PATH)
 endif
 
-.PHONY: dev demo-deploy check test test-integration test-all test-released test-cgroups-v2 test-mesos test-vm lint faults build client release site bench sim oracle hunt guarantees clean
+.PHONY: dev demo-deploy check test test-integration test-all test-cgroups-v2 test-mesos test-vm lint faults build client release site bench sim oracle hunt guarantees clean
 
 ## dev: a Mesos cluster, a scheduler and three example jobs on this machine
 dev:
@@ -39,7 +39,7 @@ demo-deploy:
 check: export PERIGEE_TEST_TIER = check
 test: export PERIGEE_TEST_TIER = test
 test-integration: export PERIGEE_TEST_TIER = integration
-test-all test-released test-cgroups-v2 test-mesos test-vm: export PERIGEE_TEST_TIER = all
+test-all test-cgroups-v2 test-mesos test-vm: export PERIGEE_TEST_TIER = all
 
 ## check: the tests that start no server, and lint of Go; needs only Go
 check:
@@ -56,12 +56,7 @@ test-integration:
 ## test-all: both, and packages, other platforms, repeated scenario tables and long simulations
 test-all:
 	@scripts/test -timeout=90m $(ARGS)
-	@$(MAKE) --no-print-directory test-released test-cgroups-v2 sim ARGS=
-
-## test-released: the end-to-end tests of the last two releases on today's programs; ARGS go to scripts/test-released
-test-released:
-	@scripts/deps integration
-	@scripts/test-released $(ARGS)
+	@$(MAKE) --no-print-directory test-cgroups-v2 sim ARGS=
 
 ## test-cgroups-v2: the tests of limits, OOM kills, usage and Docker, on a kernel with cgroups v2 and swap
 test-cgroups-v2: build

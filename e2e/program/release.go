@@ -4,19 +4,23 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
+
+// releaseLists matches the list of the last release's public names, which is named after its commit.
+const releaseLists = "internal/repocheck/lastrelease/testdata/*.txt"
 
 // LastRelease builds the commit that scripts/keep-release saved last in the repository at root. It writes the programs
 // to dir, and returns the path of perigee.
 func LastRelease(root, dir string) (string, error) {
-	releases, err := os.ReadDir(filepath.Join(root, "compat/released"))
+	lists, err := filepath.Glob(filepath.Join(root, releaseLists))
 	if err != nil {
 		return "", err
 	}
-	if len(releases) != 1 {
-		return "", fmt.Errorf("compat/released has %d releases instead of one", len(releases))
+	if len(lists) != 1 {
+		return "", fmt.Errorf("%s matches %d releases instead of one", releaseLists, len(lists))
 	}
-	return Release(root, releases[0].Name(), dir)
+	return Release(root, strings.TrimSuffix(filepath.Base(lists[0]), ".txt"), dir)
 }
 
 // Release is LastRelease for any commit.

@@ -70,7 +70,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 		"scheduler/autoscale", "scheduler/verify/sources", "scheduler/query/attention", "scheduler/problemscan",
 		"scheduler/tokenuse",
 	}},
-	{[]string{"devcluster"}, []string{".", "cli", "compat", "scheduler/sim", "e2e", "packaging"}},
+	{[]string{"devcluster"}, []string{".", "cli", "scheduler/sim", "e2e", "packaging"}},
 	{
 		[]string{
 			"scheduler/mesos", "scheduler/verify/gate", "scheduler/store/history", "scheduler/events/webhook",

@@ -23,7 +23,7 @@ import (
 var _ = flag.Bool("update", false, "rewrite stale pages")
 
 // TestMetricsPage_IsCurrent generates the tables of metrics from their declarations. A scrape would lack the metrics of
-// features that are off, and those without a series. Package compat checks the page against a scrape.
+// features that are off, and those without a series. Package daemon checks the page against a scrape.
 func TestMetricsPage_IsCurrent(t *testing.T) {
 	t.Chdir(root)
 	metrics, rows := declaredMetrics(t), map[string][][]string{}

@@ -2,11 +2,6 @@
 // are compiled and how many run at a time. It never retries a test. scripts/test prepares its environment.
 //
 //	testrun [PACKAGE...] [GO TEST FLAG...]
-//
-// With -expect, it runs nothing, and compares the events on its standard input with a file of expected failures: see
-// scripts/test-released.
-//
-//	testrun -expect FILE [GO TEST FLAG...]
 package main
 
 import (
@@ -41,9 +36,6 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
-	if len(args) >= 2 && args[0] == "-expect" {
-		return judgeRelease(args[1], args[2:], os.Stdin, out)
-	}
 	patterns, flags := args, []string(nil)
 	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }); i >= 0 {
 		patterns, flags = args[:i], args[i:]

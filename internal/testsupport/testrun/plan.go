@@ -30,7 +30,7 @@ var (
 
 	// sequential packages only look concurrent: their tests spread independent work over processors, watch other
 	// processes, or are benchmarks.
-	sequential = []string{".", "compat", "e2e/scale", "e2e/short", "scheduler/sim"}
+	sequential = []string{".", "e2e/scale", "e2e/short", "scheduler/sim"}
 
 	// bulk tests push large inputs through code that smaller tests also run. The race detector makes them ten times as
 	// slow, so only the tier All uses it for them.

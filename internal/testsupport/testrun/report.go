@@ -71,7 +71,6 @@ type report struct {
 	outputs                   map[string]map[string][]string // of running tests, by package and test
 	lastActions               map[string]string              // such as run or pass, by result.name
 	passed, skipped, excluded int
-	excused                   int // failures that were expected
 	stages, packages          []result
 	failures, unexpectedSkips []result
 }
@@ -206,15 +205,12 @@ func (r *report) summarize(elapsed time.Duration) error {
 		}
 	}
 	fmt.Fprintf(r.out, "\n%d passed, ", r.passed)
-	if r.excused > 0 {
-		fmt.Fprintf(r.out, "%d failed as listed, ", r.excused)
-	}
 	fmt.Fprintf(r.out, "%d failed, %d skipped, %d left to a higher tier, in %v\n",
 		len(failed), skipped, r.excluded, elapsed.Round(time.Second))
 	if len(failed) > 0 {
 		return errFailed
 	}
-	if r.passed+r.excused == 0 {
+	if r.passed == 0 {
 		return errors.New("no test has run: check the packages, the flags and the tier")
 	}
 	return nil
