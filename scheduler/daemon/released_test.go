@@ -1,253 +1,257 @@
 package daemon_test
 
 import (
-	"archive/tar"
-	"compress/gzip"
-	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"log/slog"
+	"maps"
 	"net/http"
-	"net/http/httptest"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
-	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
-	"github.com/perigee-sched/perigee/scheduler/store/history/pgtest"
 	"github.com/perigee-sched/perigee/scheduler/store/restore"
-	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
-// releasedState is the state of a released version, saved by scripts/keep-state: its journal and history, on disk or in
-// servers, and its API responses about them.
-type releasedState struct {
-	dir     string
-	At      time.Time
-	Token   string
-	Answers map[string]any // by path
-}
+// archivesWithBackups are the suffixes of the archives that have a backup beside a journal in files.
+var archivesWithBackups = []string{"files", "suspect", "quarantine"}
 
-// storageOption configures a scheduler to open the saved state.
-type storageOption func(*config.Server)
+// unreleasedKinds are the kinds of records that no release writes yet. Each needs data in scripts/keepstate, and leaves
+// this list with the next release.
+var unreleasedKinds = []string{}
 
-// onDisk returns a journal in a directory, and a history in SQLite.
-func (r *releasedState) onDisk(*testing.T) storageOption {
-	return func(c *config.Server) {
-		c.Journal.URL, c.History.URL = "file://"+filepath.Join(r.dir, "journal"),
-			"sqlite://"+filepath.Join(r.dir, "journal-history.db")
-	}
-}
-
-// inServers returns a journal in ZooKeeper, and a history in PostgreSQL.
-func (r *releasedState) inServers(t *testing.T) storageOption {
-	t.Helper()
-	postgres, err := pgtest.Start()
-	testenv.Require(t, err)
-	t.Cleanup(postgres.Close)
-	zookeeper, err := zktest.Start(filepath.Join(r.dir, "zookeeper"), zktest.Options{})
-	testenv.Require(t, err)
-	t.Cleanup(zookeeper.Close)
-	address, err := postgres.Database()
-	require.NoError(t, err)
-	output, err := testenv.Command("psql", "--no-psqlrc", "--quiet", "--set", "ON_ERROR_STOP=1",
-		"--file", filepath.Join(r.dir, "history.sql"), address).CombinedOutput()
-	require.NoError(t, err, string(output))
-	return func(c *config.Server) {
-		c.Journal.URL, c.Journal.Credentials = "zk://"+zookeeper.Address+"/perigee", "perigee:kept"
-		c.History.URL = address
-	}
-}
-
-func openReleased(t *testing.T, archive string) *releasedState {
-	t.Helper()
-	r := &releasedState{dir: t.TempDir()}
-	f, err := os.Open(archive)
-	require.NoError(t, err)
-	defer f.Close()
-	unzipped, err := gzip.NewReader(f)
-	require.NoError(t, err)
-	for in := tar.NewReader(unzipped); ; {
-		h, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		require.NoError(t, err)
-		path := filepath.Join(r.dir, h.Name)
-		if h.Typeflag == tar.TypeDir {
-			require.NoError(t, os.MkdirAll(path, 0o700))
-			continue
-		}
-		content, err := io.ReadAll(in)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(path, content, 0o600))
-	}
-	text, err := os.ReadFile(filepath.Join(r.dir, "answers.json"))
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(text, r))
-	require.NotEmpty(t, r.Answers)
-	return r
-}
-
-// serve starts a scheduler with that state, at the time when it was saved, and returns its URL. Mesos is
-// unreachable, so that nothing changes.
-func (r *releasedState) serve(t *testing.T, from storageOption) string {
-	t.Helper()
-	away := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(away.Close)
-	c, _, err := config.LoadServer("", nil, nil)
-	require.NoError(t, err)
-	c.API.Listen, c.Access.Mode, c.Mesos.Master = "127.0.0.1:0", "token", away.Listener.Addr().String()
-	c.Executor.Path, c.Defaults.User = executorPath, "nobody"
-	from(c)
-	begun, urls, ended := time.Now(), make(chan string, 1), make(chan error, 1)
-	ctx, stop := context.WithCancel(context.Background())
-	go func() {
-		ended <- daemon.Run(ctx, daemon.Options{Config: c, Log: slog.New(slog.NewTextHandler(testLog{t}, nil)),
-			Now: func() time.Time { return r.At.Add(time.Since(begun)) }, Listening: func(url string) { urls <- url }})
-	}()
-	select {
-	case url := <-urls:
-		t.Cleanup(func() {
-			stop()
-			require.NoError(t, <-ended)
-		})
-		return url
-	case err := <-ended:
-		stop()
-		t.Fatalf("the scheduler ended: %v", err)
-		return ""
-	}
-}
-
-// get returns the response for a path, or an error while the state is being loaded.
-func (r *releasedState) get(url, path string) (resp any, err error) {
-	request, err := http.NewRequest(http.MethodGet, url+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Authorization", "Bearer "+r.Token)
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, errors.New(response.Status)
-	}
-	return resp, json.NewDecoder(response.Body).Decode(&resp)
-}
-
-// isVolatile reports whether a field depends on the present rather than the stored state.
-func isVolatile(field string, value any) bool {
-	switch field {
-	case "index", "through", "history", "last_used_at", "last_used_from", "retry_at":
-		return true
-	case "reason": // of a delivery that is being retried
-		text, _ := value.(string)
-		return strings.Contains(text, "consumer.invalid")
-	case "pending": // the reason why something waits; if it is a number, it counts waiting tasks
-		_, count := value.(float64)
-		return !count
-	}
-	return false
-}
-
-// diffResponses lists everything in the old response that is missing or different in the new one. New fields are
-// allowed.
-func diffResponses(before, now any, at string) (all []string) {
-	switch before := before.(type) {
-	case map[string]any:
-		now, _ := now.(map[string]any)
-		for name, value := range before {
-			if !isVolatile(name, value) {
-				all = append(all, diffResponses(value, now[name], at+"."+name)...)
-			}
-		}
-	case []any:
-		now, _ := now.([]any)
-		if len(now) != len(before) {
-			return []string{fmt.Sprintf("%s: %d instead of %d", at, len(now), len(before))}
-		}
-		for n := range before {
-			all = append(all, diffResponses(before[n], now[n], fmt.Sprintf("%s[%d]", at, n))...)
-		}
-	default:
-		if before != now {
-			all = append(all, fmt.Sprintf("%s: %v instead of %v", at, now, before))
+func TestReleased_ArchivesHaveEveryKindOfRecord(t *testing.T) {
+	t.Parallel()
+	saved := map[string]bool{}
+	for _, archive := range releasedArchives(t, archivesWithBackups...) {
+		state, _ := unpackReleased(t, archive).readBackup()
+		for key := range state.Records("") {
+			kind := record.KindOf(key)
+			require.NotEmpty(t, kind, "this version does not know the record %s of %s", key, archive)
+			saved[kind] = true
 		}
 	}
-	return all
+	missing := slices.DeleteFunc(record.Kinds(), func(kind string) bool { return saved[kind] })
+	require.ElementsMatch(t, unreleasedKinds, missing, "these kinds of records are in no archive")
 }
 
-// The stored state of each released version can be opened, and gives the same responses as in that version.
+// The journal and the history of each release open with all their facts, and no task is stopped or replaced.
 func TestReleased_StateOpens(t *testing.T) {
 	t.Parallel()
 	bubble.RealTime(t, "ZooKeeper, PostgreSQL")
-	for _, kind := range []struct {
-		name string
-		open func(*releasedState, *testing.T) storageOption
-	}{{"files", (*releasedState).onDisk}, {"servers", (*releasedState).inServers}} {
-		for _, archive := range archives(t, kind.name) {
-			t.Run(filepath.Base(archive), func(t *testing.T) {
-				t.Parallel()
-				r := openReleased(t, archive)
-				url := r.serve(t, kind.open(r, t))
-				bubble.Eventually(t, "the journal is loaded", func() bool {
-					_, err := r.get(url, "/v1/jobs")
-					return err == nil
-				})
-				for path, before := range r.Answers {
-					now, err := r.get(url, path)
-					require.NoError(t, err, path)
-					require.Empty(t, diffResponses(before, now, path))
-				}
-				bubble.Eventually(t, "usage is recorded in the upgraded history", func() bool {
-					totals, err := r.get(url, "/v1/usage/totals")
-					require.NoError(t, err)
-					return totals.(map[string]any)["period"].(map[string]any)["since"] != nil
-				})
-			})
+	forEachArchive(t, func(r *releasedState) {
+		before := r.readJournal()
+		stop := r.lead()
+		r.checkRepeatedRequest()
+		assert.Empty(r, factsOf(r.T, r.Responses).differences(factsOf(r.T, r.currentResponses())))
+		r.checkTokens()
+		r.checkInterruptedWork()
+		r.checkUsageIsRecorded()
+		stop()
+		r.checkJournal(before)
+	}, append([]string{"servers"}, archivesWithBackups...)...)
+}
+
+// The same holds for each release's backup, once it is restored.
+func TestReleased_BackupIsRestored(t *testing.T) {
+	t.Parallel()
+	bubble.RealTime(t, "files")
+	forEachArchive(t, func(r *releasedState) {
+		state, header := r.readBackup()
+		require.NoError(r, contents.Verify(state))
+		require.Equal(r, maps.Collect(r.readJournal().Records("")), maps.Collect(state.Records("")))
+		require.NoError(r, os.RemoveAll(r.path("journal")))
+		_, err := restore.Run(r.Context(), restore.Options{Config: r.config, Log: slog.New(slog.DiscardHandler),
+			Mesos: daemon.MesosOptions, Offline: true, State: state, Header: header, By: "ann"})
+		require.NoError(r, err)
+
+		stop := r.lead()
+		r.checkRepeatedRequest()
+		responses := r.currentResponses()
+		// A restore gives pending tasks new IDs, and cancels the runs of workflows that have a teardown.
+		changed := slices.Concat(pendingTaskIDs(r.Responses), pendingTaskIDs(responses), []string{withTeardown})
+		require.Len(r, pendingTaskIDs(responses), len(pendingTaskIDs(r.Responses)))
+		assert.Empty(r, factsOf(r.T, r.Responses).without(changed...).
+			differences(factsOf(r.T, responses).without(changed...)))
+		r.checkTokens()
+		if state.Get(record.KeySuspect) == nil { // else the backup only shows a slow step, which is no failure
+			r.checkInterruptedWork()
+		}
+		stop()
+		r.checkJournal(state, changed...)
+	}, archivesWithBackups...)
+}
+
+// withTeardown is the workflow whose run in progress has a teardown.
+const withTeardown = "data/prod/export"
+
+// currentResponses repeats the reads that the release has answered.
+func (r *releasedState) currentResponses() map[string]any {
+	responses := map[string]any{}
+	for path := range r.Responses {
+		responses[path] = r.get(path)
+	}
+	return responses
+}
+
+func pendingTaskIDs(responses map[string]any) (ids []string) {
+	for _, task := range itemsOf(responses["/v1/tasks?ended=true&limit=1000"]) {
+		if task["state"] == "pending" && !strings.HasPrefix(task["job"].(string), withTeardown) {
+			ids = append(ids, task["id"].(string))
+		}
+	}
+	return ids
+}
+
+// checkRepeatedRequest checks that a retry across the upgrade gets the first response, instead of taking effect again.
+func (r *releasedState) checkRepeatedRequest() {
+	first := r.Repeatable
+	if first.Path == "" {
+		return
+	}
+	req := r.request(http.MethodPost, first.Path, first.Body)
+	req.Header.Set("Idempotency-Key", first.Key)
+	var response struct{ Runs []string }
+	require.NoError(r, r.send(req, &response))
+	require.NotEmpty(r, response.Runs)
+	assert.True(r, slices.Equal(first.Response.Runs, response.Runs), "the repeated request names other runs")
+}
+
+func (r *releasedState) checkTokens() {
+	for token, isValid := range r.Tokens {
+		req := r.request(http.MethodGet, "/v1/whoami", "")
+		req.Header.Set("Authorization", "Bearer "+token)
+		if err := r.send(req, new(any)); isValid {
+			assert.NoError(r, err)
+		} else {
+			assert.ErrorContains(r, err, "401")
 		}
 	}
 }
 
-// A backup of each released version can be restored, and contains the same as its journal.
-func TestReleased_BackupsAreWhole(t *testing.T) {
-	t.Parallel()
-	for _, archive := range archives(t, "files") {
-		r := openReleased(t, archive)
-		kept, err := os.Open(filepath.Join(r.dir, "backup"))
-		require.NoError(t, err)
-		defer kept.Close()
-		state, _, _, err := contents.Read(kept)
-		require.NoError(t, err)
-		require.NoError(t, contents.Verify(state))
+// checkInterruptedWork checks that this version takes over what a killed leader has left.
+func (r *releasedState) checkInterruptedWork() {
+	if r.Quarantined == "" {
+		return
+	}
+	bubble.Eventually(r, "the job is quarantined", func() bool {
+		quarantines := itemsOf(r.get("/v1/quarantines"))
+		return len(quarantines) == 1 && quarantines[0]["name"] == r.Quarantined
+	})
+	if r.DeferredRun == "" {
+		return
+	}
+	bubble.Eventually(r, "the accepted runs are created", func() bool {
+		runs := r.get("/v1/jobs/" + r.Accepted.Job + "/runs?limit=1000&group=" + r.Accepted.Group)
+		return len(itemsOf(runs)) == r.Accepted.Runs
+	})
+	release := r.request(http.MethodPost, "/v1/quarantines/release", `{"name":"`+r.Quarantined+`"}`)
+	require.NoError(r, r.send(release, new(any)))
+	bubble.Eventually(r, "the deferred update ends the run", func() bool {
+		var run struct{ State string }
+		req := r.request(http.MethodGet, "/v1/jobs/"+r.Quarantined+"/runs/"+r.DeferredRun, "")
+		return r.send(req, &run) == nil && run.State == "succeeded"
+	})
+}
 
-		c, _, err := config.LoadServer("", nil, nil)
-		require.NoError(t, err)
-		r.onDisk(t)(c)
-		journal, _, err := restore.ReadJournal(t.Context(), c, slog.New(slog.DiscardHandler))
-		require.NoError(t, err)
-		require.Equal(t, asText(journal), asText(state))
+func (r *releasedState) checkUsageIsRecorded() {
+	if r.Quarantined != "" {
+		return // the release has kept no history
+	}
+	bubble.Eventually(r, "usage is recorded in the upgraded history", func() bool {
+		var totals struct{ Period struct{ Since *string } }
+		require.NoError(r, r.send(r.request(http.MethodGet, "/v1/usage/totals", ""), &totals))
+		return totals.Period.Since != nil
+	})
+}
+
+// consumedKinds are the kinds of records that the next leader deletes once it has acted on them.
+var consumedKinds = []string{record.KeySuspect, record.PrefixQuarantine, record.PrefixDeferred, record.PrefixAccepted,
+	record.PrefixRecorder}
+
+// checkJournal checks what the API does not show, in the journal that today's leader has left. It ignores the tasks and
+// jobs that are expected to change.
+func (r *releasedState) checkJournal(before *contents.State, changed ...string) {
+	isUnchanged := func(name string) bool {
+		return !slices.ContainsFunc(changed, func(text string) bool { return strings.Contains(name, text) })
+	}
+	after := r.readJournal()
+	require.NoError(r, contents.Verify(after))
+	for key := range before.Records("") {
+		if isUnchanged(key) && !slices.Contains(consumedKinds, record.KindOf(key)) {
+			assert.NotNil(r, after.Get(key), "the record %s is lost", key)
+		}
+	}
+	r.checkSecrets(after)
+
+	// The scheduler had no Mesos. This is what it does once Mesos has confirmed the running tasks.
+	view := viewOfRunningTasks(before)
+	require.NotEmpty(r, view.Tasks)
+	config := core.Config{
+		ReplaceAfter: r.config.Defaults.UnreachableReplaceAfter.Millis(),
+		MaxPending:   r.config.Limits.Pending,
+	}
+	outlook, err := restore.Predict(after, config, view, r.At)
+	require.NoError(r, err)
+	for _, task := range slices.Concat(outlook.Stopped, outlook.Killed, outlook.Missing) {
+		if isUnchanged(task.Name) && !strings.HasPrefix(task.Name, r.Quarantined+"/") {
+			r.Errorf("the task %s of %s does not keep running: %s", task.ID, task.Name, task.Note)
+		}
+	}
+	for _, task := range outlook.Started {
+		wasWaiting := before.Get(record.TaskKey(task.ID)) != nil || strings.HasPrefix(task.Name, r.Accepted.Job+"/")
+		if !wasWaiting && isUnchanged(task.ID+" "+task.Name) {
+			r.Errorf("a task is started for %s", task.Name)
+		}
 	}
 }
 
-// archives returns the states saved by scripts/keep-state for each version with one kind of storage.
-func archives(t *testing.T, kind string) []string {
-	t.Helper()
-	found, err := filepath.Glob("testdata/released/*-" + kind + ".tar.gz")
-	require.NoError(t, err)
-	require.NotEmpty(t, found)
-	return found
+func viewOfRunningTasks(state *contents.State) *restore.MesosView {
+	view := &restore.MesosView{Agents: map[string]string{}}
+	view.List.Agents = view.Agents
+	for _, m := range state.Decoded() {
+		task, ok := m.(*record.Task)
+		if !ok || task.State != record.TaskState_TASK_STATE_RUNNING {
+			continue
+		}
+		view.Agents[task.Agent] = task.Host
+		view.Tasks = append(view.Tasks,
+			restore.MesosTask{ID: task.Id, Name: task.Name(), Agent: task.Agent, State: core.MesosRunning})
+		view.List.Tasks = append(view.List.Tasks,
+			core.ListedTask{ID: task.Id, Name: task.Name(), Agent: task.Agent, State: core.MesosRunning})
+	}
+	return view
+}
+
+// checkSecrets checks that the key file decrypts every stored value, and the current ones to what was set.
+func (r *releasedState) checkSecrets(state *contents.State) {
+	if len(r.Secrets) == 0 {
+		return
+	}
+	keys, err := secrets.Read(r.config.Secrets.Key)
+	require.NoError(r, err)
+	records, values := maps.Collect(state.Decoded()), map[string][]byte{}
+	for key, m := range records {
+		if sealed, ok := m.(*record.Sealed); ok {
+			values[key], err = keys.Open(key, sealed)
+			assert.NoError(r, err, key)
+		}
+	}
+	for name, want := range r.Secrets {
+		secret, ok := records[record.SecretKey(name)].(*record.Secret)
+		require.True(r, ok, "the secret %s is lost", name)
+		current := map[string][]byte{}
+		for _, field := range secret.Versions[len(secret.Versions)-1].Fields {
+			current[field.Name] = values[record.SealedKey(name, field.Name, field.Set)]
+		}
+		assert.Equal(r, want, current, name)
+	}
 }
