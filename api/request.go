@@ -193,9 +193,9 @@ type Scheduler struct {
 	// How far the scheduler's clock is ahead of ZooKeeper's, negative when it is behind;
 	// absent when unknown.
 	ClockAhead *Duration `json:"clock_ahead,omitempty"`
-	// Features that the scheduler supports and older versions may not.
+	// Features that the scheduler announces, for a leader of the previous release.
 	Features []string `json:"features,omitempty"`
-	// Features that all schedulers support; the leader uses no others.
+	// Features that the leader uses: all that it announces.
 	UsableFeatures []string `json:"usable_features,omitempty"`
 	// Addresses of all schedulers that can lead, the leader first; absent when unknown.
 	Schedulers []string `json:"schedulers,omitempty"`

@@ -44,11 +44,5 @@ func (c Constraint) PatternSize() int {
 	return c.pattern.Size
 }
 
-// HasLongRepeats reports whether the constraint would exceed MaxPatternSize if each copy of a repetition also counted
-// its operator, as with a{501}. Schedulers that count that way cannot parse it.
-func (c Constraint) HasLongRepeats() bool {
-	return c.pattern != nil && c.pattern.SizeWithRepeats > MaxPatternSize
-}
-
 // IsSlow reports whether the constraint has a regular expression that is slow to match a value for the first time.
 func (c Constraint) IsSlow() bool { return c.pattern != nil && c.pattern.IsSlow() }

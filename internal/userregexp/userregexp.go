@@ -16,8 +16,6 @@ import (
 type Regexp struct {
 	// Size counts characters and operators, with counted repetitions written out. The time of a match grows with it.
 	Size int
-	// SizeWithRepeats also counts the operator of a repetition, once for each copy.
-	SizeWithRepeats int
 
 	anchored *regexp.Regexp
 	branches int          // see branchesOf
@@ -69,7 +67,7 @@ func compile(text string, maxSize int) (*Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Regexp{Size: sizeOf(tree, 0), SizeWithRepeats: sizeOf(tree, 1)}
+	r := &Regexp{Size: sizeOf(tree)}
 	if r.Size > maxSize {
 		return nil, SizeError{maxSize}
 	}
@@ -86,16 +84,16 @@ func compile(text string, maxSize int) (*Regexp, error) {
 	return r, err
 }
 
-func sizeOf(tree *syntax.Regexp, perRepeat int) int {
+func sizeOf(tree *syntax.Regexp) int {
 	size := 1
 	switch tree.Op {
 	case syntax.OpLiteral:
 		return len(tree.Rune)
 	case syntax.OpRepeat:
-		size = perRepeat
+		size = 0
 	}
 	for _, sub := range tree.Sub {
-		size += sizeOf(sub, perRepeat)
+		size += sizeOf(sub)
 	}
 	return size * max(1, tree.Min, tree.Max)
 }

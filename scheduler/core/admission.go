@@ -159,8 +159,6 @@ func (a *admission) MatchingAgents(u *admit.Unit) int {
 	return a.matches[u]
 }
 
-func (a *admission) HasFeature(name string) bool { return a.hasFeature(name) }
-
 func (a *admission) DeployHold() string {
 	if err := a.rejectIfStopped(api.WorkDeploys); err != nil {
 		return err.Detail

@@ -129,8 +129,6 @@ func (c *Core) apply(e Input) {
 	case Announced:
 		c.tasks.handleAnnounced(e)
 		c.rollouts.handleAnnouncedDeploys(e.Deploys)
-	case Features:
-		c.features = e.Names
 	case Histories:
 		c.retention.updateHistories(e)
 	case Request:

@@ -65,7 +65,7 @@ func newCluster(t testing.TB, racks int) *cluster {
 			tasks: map[string]int64{},
 		})
 	}
-	c.play(Elected{Scheduler: "s1", Incarnation: "abcd"}, Features{KnownFeatures()}, Connecting{})
+	c.play(Elected{Scheduler: "s1", Incarnation: "abcd"}, Connecting{})
 	c.play(Subscribed{FrameworkID: "f1", Master: "m1:5050"}, c.list())
 	return c
 }

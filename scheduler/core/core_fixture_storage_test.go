@@ -238,6 +238,6 @@ func (c *storageCluster) must(op Op) {
 func (c *storageCluster) failOver() {
 	c.load()
 	c.waiting = nil
-	c.play(Elected{Scheduler: "s2", Incarnation: "efgh"}, Features{KnownFeatures()}, Connecting{},
+	c.play(Elected{Scheduler: "s2", Incarnation: "efgh"}, Connecting{},
 		Subscribed{FrameworkID: "f1"})
 }

@@ -48,8 +48,6 @@ type Observed struct {
 	// DeadlineStarts has, by job, when its deploy's deadline starts, Unix ms. It is nil unless the master has caused
 	// delays.
 	DeadlineStarts map[string]int64
-	// Features lists the features that all live schedulers support.
-	Features []string
 	// Gauges for metrics.
 	PendingTasks, LiveTasks, OffersHeld, CapacityHolds int
 	// LoopsCut counts how often a step stopped reconciling a job that kept changing. That is a
@@ -93,7 +91,7 @@ func (c *Core) Observe() *Observed {
 		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead,
 		Pending: map[string][]api.PendingReason{}, PendingTasks: c.placer.Queued(), OffersHeld: c.placer.NumOffers(),
 		LoopsCut: c.loopsCut, CapacityHolds: c.placer.Holds(),
-		Features: c.features, FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all),
+		FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all),
 		Unrecorded: c.retention.unrecorded, Launchable: map[string]int{}, Holders: map[DeployOf][]api.Holder{},
 	}
 	if c.mesos.subscribed && !c.inRestoreGrace() {

@@ -46,7 +46,7 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 //	> fail over                   discard the core, and load the durable state
 //	> listing | agents a1 cpus=4 mem=8192; a2 …; recovered=a3,a4; overdue=a5; quota=LIMIT,USED | gave-up a1
 //	> exited a1 EXECUTOR
-//	> features NAME… | freeze HOST,rack=r1 [for=1h] REASON…
+//	> freeze HOST,rack=r1 [for=1h] REASON…
 //	> drain HOST,… [deadline=1h] [batch=2] REASON… | decommission HOST,… REASON… | activate HOST,…
 //	> balancer JOB done|failed RESPONSE… the load balancer responds to the last request
 //	> announced ID…               ServerSets have these tasks
@@ -183,12 +183,12 @@ func (w *world) do(command string) {
 	args := words[1:]
 	switch words[0] {
 	case "lead":
-		w.step(Elected{Scheduler: "s1", Incarnation: "abcd"}, Features{KnownFeatures()})
+		w.step(Elected{Scheduler: "s1", Incarnation: "abcd"})
 		w.step(Connecting{})
 		w.step(Subscribed{FrameworkID: "f1", Master: "m1:5050"})
 	case "fail":
 		w.load()
-		w.step(Elected{Scheduler: "s2", Incarnation: "wxyz"}, Features{KnownFeatures()})
+		w.step(Elected{Scheduler: "s2", Incarnation: "wxyz"})
 		w.step(Connecting{})
 		w.step(Subscribed{FrameworkID: "f1", Master: "m1:5050"})
 	case "back":
@@ -260,8 +260,6 @@ func (w *world) do(command string) {
 		w.step(ExecutorExited{Agent: args[0], Executor: args[1], Clean: args[len(args)-1] == "cleanly"})
 	case "gave-up":
 		w.step(AgentRemoved{args[0]})
-	case "features":
-		w.step(Features{Names: args})
 	case "freeze", "drain", "decommission":
 		w.request(w.parseHold(words[0], args))
 	case "activate":
@@ -356,7 +354,7 @@ func (w *world) restore(incarnation string) {
 		w.printEvent(e)
 	}
 	w.load()
-	w.step(Elected{Scheduler: "s1", Incarnation: "wxyz"}, Features{KnownFeatures()})
+	w.step(Elected{Scheduler: "s1", Incarnation: "wxyz"})
 	w.step(Connecting{})
 	w.step(Subscribed{FrameworkID: "f1", Master: "m1:5050"})
 }

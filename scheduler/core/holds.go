@@ -12,21 +12,12 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureHolds means that a scheduler respects holds.
-const featureHolds = "holds"
-
-// featureSuspendedHolds means that a scheduler restores Hold.suspended when a drain ends.
-const featureSuspendedHolds = "suspended-holds"
-
 // decommissionedTTL is how long the hold of a decommissioned machine outlasts the machine, in ms. Until then its agent
 // could return with the same ID.
 const decommissionedTTL = 7 * 24 * 3600_000
 
 // hold keeps new tasks off machines. A drain also moves the running ones away.
 func (h *holds) hold(op HoldAgents, actor string) (Result, *Error) {
-	if !h.hasFeature(featureHolds) {
-		return Result{}, conflict("not all schedulers know how to freeze or drain agents yet: upgrade them first")
-	}
 	for _, host := range op.Hosts {
 		if h.placer.AgentOn(host) == "" {
 			return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("Mesos has no agent on %s", host)}
@@ -95,7 +86,7 @@ func (h *holds) holdHost(template *record.Hold, host string) (isFresh bool) {
 		requested.List, requested.Batch = before.List, before.Batch
 		h.exemptHost(before.Area, host) // it has had its turn
 	}
-	if before.Planned && !requested.Drain && h.hasFeature(featureSuspendedHolds) {
+	if before.Planned && !requested.Drain {
 		suspendFreeze(before, requested)
 		return false
 	}

@@ -42,15 +42,14 @@ func (h *holds) handleAgentList() {
 func (h *holds) applyMaintenance(host string, w placement.Window) {
 	m := h.byHost[host]
 	tasksStay := m != nil && (!m.rec.Drain || m.rec.Waits)
-	suspends := tasksStay && h.hasFeature(featureSuspendedHolds)
-	mayDrain := (m == nil || suspends) && h.hasFeature(featureHolds)
+	mayDrain := m == nil || tasksStay
 	switch soon := w.From != 0 && w.From-maintenanceLeadTime <= h.wall() && (w.Until == 0 || h.wall() < w.Until); {
 	case m != nil && m.rec.Planned && !soon:
 		h.end(m, "its maintenance is over, or was postponed")
 	case soon && mayDrain:
 		planned := &record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
 			Deadline: h.windowDeadline(w, 0), Reason: maintenanceReason(w)}
-		if suspends {
+		if tasksStay {
 			planned.Suspended = m.rec
 		}
 		h.holdHosts(planned, []string{host}, false)

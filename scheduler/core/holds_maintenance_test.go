@@ -44,23 +44,6 @@ func TestMaintenance_ActivationEndsOnlyTheSuspendedHold(t *testing.T) {
 	require.Empty(t, c.core.holds.byHost)
 }
 
-// An older scheduler would activate the machine after its maintenance.
-func TestMaintenance_SuspendsNoHoldBesideAnOlderScheduler(t *testing.T) {
-	c := parallelCluster(t, 1)
-	c.play(Features{[]string{featureHolds}})
-	c.must(HoldAgents{Hosts: []string{"a0"}})
-	c.scheduleMaintenance("a0", 30*minute)
-	c.scheduleMaintenance("a1", 30*minute)
-	c.must(HoldAgents{Hosts: []string{"a1"}})
-	for _, host := range []string{"a0", "a1"} {
-		require.Equal(t, "frozen by ann", c.core.placer.HoldReason(host))
-	}
-
-	c.play(Features{KnownFeatures()})
-	c.run(1)
-	require.True(t, c.core.placer.IsDraining("a0"))
-}
-
 func TestMaintenance_ContinuesWhileTheMasterDoesNotListTheAgent(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service(frontend, 1, onFirst))

@@ -14,7 +14,7 @@ import (
 // keepsHolds reports whether a request keeps the freezes and decommissions of its machines. A drain of only such
 // machines is their next step, and replaces their holds.
 func (h *holds) keepsHolds(op HoldAgents) bool {
-	if !op.Drain || op.Decommission || !h.hasFeature(featureSuspendedHolds) {
+	if !op.Drain || op.Decommission {
 		return false
 	}
 	hosts := slices.Clone(op.Hosts)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -64,8 +63,6 @@ func (id *identities) grant(op GrantJob, actor string) (Result, *Error) {
 	}
 	all, i, found := id.findGrant(grantKey{op.Job, op.Team})
 	switch j := id.jobByKey[op.Job]; {
-	case !id.hasFeature(admit.FeatureIdentity):
-		return Result{}, errNoIdentityFeature()
 	case j != nil && j.kind() == api.KindWorkflow:
 		return Result{}, conflict("%s is a workflow, and each of its tasks has its own identity: grant the role to %s",
 			op.Job, api.PartKey(op.Job, "TASK"))

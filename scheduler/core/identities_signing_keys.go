@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -63,10 +62,6 @@ func (rq *requests) keySubject(id string) subject {
 	return subject{object: id, fields: func(string) []auditField { return rq.identities.keyFields() }}
 }
 
-func errNoIdentityFeature() *Error {
-	return conflict("not all schedulers support workload identity yet: upgrade them first")
-}
-
 func errNoSigningKey(key string) *Error {
 	return &Error{Kind: NotFound, Detail: "there is no signing key " + key}
 }
@@ -84,8 +79,6 @@ func (id *identities) editKeys(edit func(*record.SigningKeys)) Result {
 func (id *identities) createKey(op CreateSigningKey, actor string) (Result, *Error) {
 	key := &record.SigningKey{Id: op.ID, PublicKey: op.Public, CreatedAt: id.wall(), CreatedBy: actor}
 	switch keys := id.signingKeys; {
-	case !id.hasFeature(admit.FeatureIdentity):
-		return Result{}, errNoIdentityFeature()
 	case keys == nil:
 		key.ActivatedAt = key.CreatedAt
 	case op.OnlyIfFirst:

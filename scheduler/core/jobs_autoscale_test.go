@@ -156,7 +156,7 @@ func TestAutoscale_ScalingUpDoesNotFailABake(t *testing.T) {
 	c.requireInstances(t, 6)
 }
 
-func TestAutoscale_NeedsItsSignalsAndTheFeature(t *testing.T) {
+func TestAutoscale_NeedsItsSignals(t *testing.T) {
 	c := newAutoscaledCluster(t, `"instances":1`)
 	rejects := func(job, autoscale, reason string) {
 		t.Helper()
@@ -168,8 +168,5 @@ func TestAutoscale_NeedsItsSignalsAndTheFeature(t *testing.T) {
 	c.core.cfg.PrometheusTeams, c.core.cfg.NoUsage = nil, true
 	rejects(worker, between(1, 2), "no Prometheus is configured")
 	rejects(worker, `"autoscale":{"max":2,"cpu":"50%"}`, "an operator must set mesos.usage_interval")
-	c.core.cfg.NoUsage = false
-	c.play(Features{})
-	rejects(worker, `"autoscale":{"max":2,"cpu":"50%"}`, "not all schedulers support autoscale")
 	require.Nil(t, c.jobRecord(worker).Autoscaling)
 }

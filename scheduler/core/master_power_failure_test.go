@@ -76,7 +76,7 @@ func (c *datacenter) failOver() time.Duration {
 		}
 	})
 	require.NoError(c, err)
-	c.step(Elected{Scheduler: "s", Incarnation: "abcd"}, Features{KnownFeatures()}, Connecting{})
+	c.step(Elected{Scheduler: "s", Incarnation: "abcd"}, Connecting{})
 	for _, a := range c.agents {
 		a.offered = false
 	}

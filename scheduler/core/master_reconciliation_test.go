@@ -51,7 +51,7 @@ func newLargeCluster(t testing.TB, agents int) *largeCluster {
 		}
 	})
 	require.NoError(t, err)
-	c.core.Step(c.now, []Input{Elected{Scheduler: "s2"}, Features{KnownFeatures()}})
+	c.core.Step(c.now, []Input{Elected{Scheduler: "s2"}})
 	require.Equal(t, 100*agents, c.core.running)
 	return c
 }

@@ -92,7 +92,7 @@ func (c *restoredCluster) taskList() Tasks {
 func (c *restoredCluster) lead(e Elected) {
 	c.load()
 	c.waiting = nil
-	c.play(e, Features{KnownFeatures()}, Connecting{}, Subscribed{FrameworkID: "f1", ListsTasks: true})
+	c.play(e, Connecting{}, Subscribed{FrameworkID: "f1", ListsTasks: true})
 }
 
 func (c *restoredCluster) failOver() { c.lead(Elected{Scheduler: "s2"}) }

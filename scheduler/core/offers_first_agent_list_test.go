@@ -13,7 +13,7 @@ func TestFirstList_WaitsForLaunchesInALargeCluster(t *testing.T) {
 		w.step(Elected{Scheduler: "s1", Incarnation: "abcd"}, Connecting{}, Subscribed{FrameworkID: "f1"})
 		w.step(agentList(agents))
 		w.load()
-		calls := w.step(Elected{Scheduler: "s2"}, Features{KnownFeatures()}, Connecting{}).Calls
+		calls := w.step(Elected{Scheduler: "s2"}, Connecting{}).Calls
 		require.Equal(t, []Call{Subscribe{FrameworkID: "f1", Suppressed: true, ListAfter: wantDelay}}, calls)
 		w.step(Subscribed{FrameworkID: "f1"})
 		listsFor := func(job, fields string) bool {

@@ -15,9 +15,6 @@ import (
 // volumes as its instance 0, so its task is queued, reserved for and launched like any other. A new leader resumes the
 // loan for a command, and repeats a verification.
 
-// featureOneOffs means that a scheduler would not create new volumes for such a job.
-const featureOneOffs = "one-off-tasks"
-
 const (
 	// oneOffTimeout is how long the task for a command may be pending, in ms.
 	oneOffTimeout = 120_000
@@ -66,8 +63,6 @@ func (o *oneOffs) exec(op ExecVolume) (Result, *Error) {
 	switch {
 	case v == nil:
 		return Result{}, noSuchVolume(op.ID)
-	case !o.hasFeature(featureOneOffs):
-		return Result{}, conflict("not all schedulers support commands on volumes yet: upgrade them first")
 	}
 	var all []*volume
 	for _, wanted := range spec.Volumes {

@@ -116,18 +116,6 @@ func TestRemoveVolume_NeedsARecentVerification(t *testing.T) {
 	require.Empty(t, c.core.jobByKey)
 }
 
-func TestOneOffs_WaitForAllSchedulers(t *testing.T) {
-	t.Parallel()
-	c := newStorageCluster(t, 1)
-	c.must(c.database(1, 1, dataVolume, mountVolume))
-	c.must(RemoveJob{Job: database})
-	c.play(Features{slices.DeleteFunc(KnownFeatures(), func(f string) bool { return f == featureOneOffs })})
-	require.Contains(t, c.try(c.execOnFirst(1)), "upgrade them")
-	require.Contains(t, c.try(RemoveVolume{ID: c.volumes()[1].Id}), "upgrade them")
-	c.must(RemoveVolume{ID: c.volumes()[0].Id})
-	c.requireVolumes("0 wal orphaned 200GiB/mnt/small")
-}
-
 func TestReattachVolume_SwapsAllVolumesOfTheInstance(t *testing.T) {
 	t.Parallel()
 	c := newStorageCluster(t, 2)

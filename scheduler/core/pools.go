@@ -99,9 +99,6 @@ func (ps *pools) checkStages(ops ...SetPool) *Error {
 	if len(changed) == 0 {
 		return nil
 	}
-	if !ps.hasFeature(featurePoolStages) {
-		return conflict("not all schedulers support the stages of a pool yet: upgrade them first")
-	}
 	if j, task, pool := ps.userOf(changed); j != nil {
 		return conflict("%s uses the pool %s: add the stage %s, or deploy it without the pool in its task %s",
 			j.rec.Key, pool, j.stage, task)

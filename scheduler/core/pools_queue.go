@@ -8,9 +8,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// featurePoolBackoff means that a scheduler lets a retry wait for a pool slot.
-const featurePoolBackoff = "pool-backoff"
-
 // poolWaiter is the place of a workflow task in the queue of its pool.
 type poolWaiter struct {
 	run      *run // of the workflow
@@ -116,8 +113,7 @@ func (ps *pools) dropUnwanted(w *run, f *workflowRun) {
 // releaseForBackoff frees the slot of a run whose next attempt is delayed.
 func (ps *pools) releaseForBackoff(r *run) {
 	s := r.workflowTask()
-	if s != nil && s.spec.Pool != "" && r.task != nil && r.task.rec.NotBefore > ps.now && !r.rec.AwaitsSlot &&
-		ps.hasFeature(featurePoolBackoff) {
+	if s != nil && s.spec.Pool != "" && r.task != nil && r.task.rec.NotBefore > ps.now && !r.rec.AwaitsSlot {
 		ps.editRun(r).AwaitsSlot = true
 		ps.release(r.parent, s)
 	}

@@ -54,7 +54,7 @@ func (c *fullCluster) failOver() {
 	for _, a := range c.agents {
 		a.offer = ""
 	}
-	c.play(Elected{Scheduler: "s2", Incarnation: "efgh"}, Features{KnownFeatures()}, Connecting{})
+	c.play(Elected{Scheduler: "s2", Incarnation: "efgh"}, Connecting{})
 	c.play(Subscribed{FrameworkID: "f1", Master: "m1:5050"}, c.list())
 }
 

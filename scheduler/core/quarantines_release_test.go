@@ -16,7 +16,7 @@ func TestReleaseQuarantine_PlacesNothingUntilTheJobIsLoaded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	lead := func() {
-		w.step(Elected{Scheduler: "s1", Incarnation: "abcd"}, Features{KnownFeatures()}, Connecting{},
+		w.step(Elected{Scheduler: "s1", Incarnation: "abcd"}, Connecting{},
 			Subscribed{FrameworkID: "f1"})
 	}
 	request := func(op Op) Request {

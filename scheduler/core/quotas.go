@@ -10,12 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureQuotas means that a scheduler enforces the quotas of teams.
-const featureQuotas = "quotas"
-
-// featurePortQuotas means that it enforces their limits of ports.
-const featurePortQuotas = "port-quotas"
-
 // BudgetKey identifies a budget. Each team has one for production, and one for everything else.
 type BudgetKey struct {
 	Team       string
@@ -125,12 +119,6 @@ func (q *quotas) updateReservation(j *job) {
 
 // set changes the quota of a team. Running tasks continue.
 func (q *quotas) set(op SetQuota, actor string) (Result, *Error) {
-	if !q.hasFeature(featureQuotas) {
-		return Result{}, conflict("not all schedulers support quotas yet: upgrade them first")
-	}
-	if max(limitOf(op.Production).Ports, limitOf(op.Other).Ports) >= 0 && !q.hasFeature(featurePortQuotas) {
-		return Result{}, conflict("not all schedulers can limit ports yet: upgrade them first")
-	}
 	rec := &record.Quota{
 		Team: op.Team, Production: op.Production, Other: op.Other, Weight: op.Weight, By: actor, At: q.now,
 	}

@@ -103,7 +103,6 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 	require.Equal(t, " ", change)
 
 	a.step(Agents{Agents: []placement.Agent{{ID: "a1", Host: "host-a1", Active: true}}})
-	a.step(Features{Names: KnownFeatures()})
 	e, _ = a.audited(HoldAgents{Hosts: []string{"host-a1"}, Drain: true, Reason: "new kernel"})
 	require.Equal(t, "host-a1", e.Object)
 	e, _ = a.audited(ReleaseAgents{Hosts: []string{"host-a1"}})
@@ -168,7 +167,6 @@ func (a *auditor) checkVolumeOps() {
 	a.core.storage.add(&record.Volume{Id: "v2", Job: database, Name: "data", State: volumeReady, Abandoned: true,
 		Orphaned: "abandoned"})
 	a.audited(ReattachVolume{ID: "v2"})
-	a.step(Features{Names: KnownFeatures()})
 	_, change = a.audited(ExecVolume{ID: "v2", Command: []string{"rm", "a b"}, Reason: "repair",
 		Job: a.put(`{"job":"` + database + `","kind":"batch","user":"db","volumes":[` + dataVolume + `]}`).Job})
 	require.Equal(a.t, `{} {"command":"rm 'a b'","reason":"repair","user":"db"}`, change)
@@ -202,7 +200,6 @@ func (a *auditor) checkJobOps() {
 	_, change = a.audited(RemoveJob{Job: "web/prod/site"})
 	require.Contains(t, change, `"removing":true`)
 
-	a.step(Features{Names: KnownFeatures()})
 	a.audited(a.put(`{"job":"web/prod/auto","kind":"service","autoscale":{"max":2,"cpu":"50%"}}`))
 	a.audited(ScaleJob{Job: "web/prod/auto", Instances: 0})
 	_, change = a.audited(ResumeAutoscaling{Job: "web/prod/auto"})
@@ -343,7 +340,6 @@ func (a *auditor) checkTokenOps() {
 
 func (a *auditor) checkSecretOps() {
 	t := a.t
-	a.step(Features{Names: KnownFeatures()})
 	sealed := func(fields ...string) map[string]*record.Sealed {
 		all := map[string]*record.Sealed{}
 		for _, f := range fields {

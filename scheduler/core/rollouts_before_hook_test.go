@@ -82,8 +82,7 @@ func TestBefore_TouchesNoInstanceUnlessItSucceeds(t *testing.T) {
 
 func TestBefore_OfAFirstDeploy(t *testing.T) {
 	w, put := beforeWorld{newWorld(t)}, "put "+specWithBefore(1, 2, "")
-	require.Contains(t, w.play("lead", "features max-running", put), "not all schedulers support update.before")
-	w.play("fail over", put, "end "+migration+" FAILED", "scale "+migrating+" 3", "fail over")
+	w.play("lead", put, "end "+migration+" FAILED", "scale "+migrating+" 3", "fail over")
 	require.Equal(t, deployFailed, w.deploy(1).State)
 	require.Contains(t, w.play("bounce "+migrating), "deploy its spec again")
 	w.do(put)

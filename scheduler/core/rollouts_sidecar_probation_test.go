@@ -16,7 +16,7 @@ const oldProxied, newProxied = "abcd-000001", "abcd-000002"
 
 func newProxyWorld(t *testing.T) proxyWorld {
 	w := proxyWorld{newWorld(t)}
-	w.play("lead", "features sidecars ignore-sidecars")
+	w.play("lead")
 	w.deploy(1, "")
 	return w
 }
@@ -97,7 +97,7 @@ func TestSidecars_DeploySucceeds(t *testing.T) {
 		},
 		"failed before a long pause": func(w proxyWorld) string {
 			require.NotContains(t, w.crash(oldProxied, 1, 9), "task.unready")
-			w.play("pause "+checkedJob, "serve "+checkedJob, "wait 3h", "fail over", "features sidecars",
+			w.play("pause "+checkedJob, "serve "+checkedJob, "wait 3h", "fail over",
 				"resume "+checkedJob)
 			w.deploy(2, "")
 			tasks := w.live(checkedJob)

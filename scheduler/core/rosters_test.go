@@ -41,14 +41,9 @@ func TestPerAgent_StaysWithinLimits(t *testing.T) {
 	}
 }
 
-func TestPerAgent_NeedsFeatureAndImageSupport(t *testing.T) {
+func TestPerAgent_NeedsImageSupport(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.play(Features{})
-	c.deploy(fmt.Sprintf(shipper, ""))
-	require.Contains(t, c.out.String(), "not all schedulers support per_agent")
-
-	c.play(Features{KnownFeatures()})
 	c.deploy(fmt.Sprintf(shipper, fmt.Sprintf(`,"image":"r.example/logs@sha256:%064d"`, 0)))
 	c.play(ImageSupport{"a0": {Mesos: placement.Support{Run: true}}, "a1": {Mesos: placement.Support{Lacks: "no"}}})
 	c.pass(minute)

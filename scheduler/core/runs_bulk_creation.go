@@ -12,9 +12,6 @@ import (
 // A request with many runs is accepted atomically in one step, but stored only as a few record.AcceptedRuns. Creating
 // the runs and their tasks costs ten times as much, and is done in the team's backlog turns in later steps.
 
-// featureAcceptedRuns means that a scheduler creates the runs that another one has accepted.
-const featureAcceptedRuns = "accepted-runs"
-
 // maxInlineRuns is the maximum number of runs that a request creates in its own step.
 const maxInlineRuns = 500
 
@@ -67,7 +64,7 @@ func (j *job) coveringRun(instant int64) string {
 // accept creates the runs of a validated request, or defers their creation to later steps. build returns the i-th run,
 // with its initial state, deploy and explicit parameters, and its binding including defaults.
 func (rn *runs) accept(j *job, count int, staged []uint64, build func(int) (*record.Run, binding), result *Result) {
-	inline := count <= maxInlineRuns && len(staged) == 0 || !rn.hasFeature(featureAcceptedRuns)
+	inline := count <= maxInlineRuns && len(staged) == 0
 	var deferred []*record.Run
 	result.Runs = make([]string, count)
 	for i := range count {

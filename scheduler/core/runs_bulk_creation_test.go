@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -142,15 +141,6 @@ func TestAccepted_IntervalsGetNoSecondRun(t *testing.T) {
 	require.Empty(t, w.must(op).Runs)
 	w.request(StartRuns{Job: op.Job, Runs: []NewRun{{Flow: Flow{Instant: op.To}}}})
 	require.ErrorContains(t, w.reply.Err, "run "+first.Runs[599]+" of a/prod/flow covers the same interval")
-}
-
-// An earlier version that leads next would not create them.
-func TestAccepted_NotDuringAnUpgrade(t *testing.T) {
-	w := newBudgetWorld(t, 100_000)
-	w.do("features " + admit.FeatureWorkflows)
-	w.acceptRuns("build", 600)
-	require.Equal(t, 600, w.states("a/prod/work")[runActive])
-	w.requireNoneAccepted()
 }
 
 // stageRuns stages the inputs of n runs with 4 KB each, as the engine does, and returns their request.

@@ -12,9 +12,6 @@ import (
 // record.Cancellation applies to, and to move the others to the newest deploy. Until it is done, their tasks are not
 // launched, and no waiting run of a workflow begins.
 
-// featureCancellations means that a scheduler continues the cancellations that another one has begun.
-const featureCancellations = "cancellations"
-
 const (
 	// maxInlineChanges is how many runs of a job a request changes itself, without a sweep.
 	maxInlineChanges = 200
@@ -147,10 +144,9 @@ func (rn *runs) cancelAll(j *job, c *record.Cancellation) {
 	}
 }
 
-// mayCancelInline reports whether to cancel n runs in this step. That is always the case while a scheduler without
-// featureCancellations may lead next.
+// mayCancelInline reports whether to cancel n runs in this step.
 func (rn *runs) mayCancelInline(n int) bool {
-	return n <= maxInlineChanges && !rn.overBudget() || !rn.hasFeature(featureCancellations)
+	return n <= maxInlineChanges && !rn.overBudget()
 }
 
 // addCancellation records a cancellation, in place of an earlier one with the same scope, which it includes.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -28,8 +27,6 @@ func (s *state) updateCoverage(r *run) {
 	case j.cron == nil && rec.Since == 0 &&
 		(!rec.State.Terminal() || !hasDependents && succeeded == (old.GetLatest() != "")):
 		return // a batch job may end thousands of runs a second
-	case old == nil && !hasDependents && j.kind() != api.KindWorkflow && !s.hasFeature(admit.FeatureWorkflows):
-		return // a scheduler that records nothing may lead next, which would leave a gap
 	}
 	if c := j.coverageWith(rec); c != nil {
 		j.coverage = c

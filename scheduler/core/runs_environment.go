@@ -11,9 +11,6 @@ import (
 func (rn *runs) checkEnv(j *job, op StartRuns) *Error {
 	var problems []api.ProblemField
 	for i, n := range op.Runs {
-		if len(n.Env) > 0 && !rn.hasFeature(featureRunEnv) {
-			return conflict("not all schedulers support environment variables of runs yet: upgrade them first")
-		}
 		for _, p := range api.CheckRunEnv(n.Env) {
 			p.Location = fmt.Sprintf("runs[%d].%s", i, p.Location)
 			problems = append(problems, p)

@@ -29,9 +29,6 @@ func TestRunEnv_IsThatOfOneRun(t *testing.T) {
 		w.seen = nil
 		return failed
 	}
-	w.do("features secrets")
-	require.ErrorContains(t, start(NewRun{Env: map[string]string{"A": "b"}}), "upgrade them first")
-	w.step(Features{KnownFeatures()})
 	err := start(NewRun{}, NewRun{Env: map[string]string{"PERIGEE_JOB": "mine"}})
 	require.Len(t, err.Fields, 1)
 	require.Equal(t, "runs[1].env.PERIGEE_JOB", err.Fields[0].Location)

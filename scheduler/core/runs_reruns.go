@@ -8,9 +8,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureKeptItems means that a scheduler supports record.KeptItems. An older one would treat their task as succeeded.
-const featureKeptItems = "kept-items"
-
 // checkReruns returns an error if a run of a workflow would be continued twice. Callers look for reruns in history
 // themselves. It returns the waiting runs that the new ones replace; see flow.CarriedFailure.
 func (rn *runs) checkReruns(j *job, all []NewRun) (replaced []*run, err *Error) {
@@ -26,11 +23,6 @@ func (rn *runs) checkReruns(j *job, all []NewRun) (replaced []*run, err *Error) 
 			return nil, conflict("two of these runs repeat run %s of %s: repeat it once", n.RerunOf, j.rec.Key)
 		}
 		repeated[n.RerunOf] = true
-		if i := slices.IndexFunc(n.Settled, func(s *record.ResolvedTask) bool { return s.Kept != nil }); i >= 0 &&
-			!rn.hasFeature(featureKeptItems) {
-			return nil, conflict("not all schedulers can keep the succeeded items of %s yet: upgrade them first, "+
-				"or repeat all items with --task %[1]s", n.Settled[i].Task)
-		}
 	}
 	if len(repeated) == 0 {
 		return nil, nil

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -19,9 +18,6 @@ func (rn *runs) checkResources(j *job, op StartRuns) (warnings []string, err *Er
 	for i, n := range op.Runs {
 		if n.Resources == nil {
 			continue
-		}
-		if !rn.hasFeature(admit.FeatureRunResources) {
-			return nil, conflict("not all schedulers support resources of runs yet: upgrade them first")
 		}
 		d, _ := j.deployFor(n, i) // bindRuns has checked it
 		spec := d.class.spec

@@ -8,9 +8,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureSharedParameters means that a scheduler reads runs that refer to a record.SharedParameters.
-const featureSharedParameters = "shared-parameters"
-
 // minSharedSize is the size from which runs refer to the parameters that they have in common, in bytes. Copying less is
 // cheaper than another record.
 const minSharedSize = 512
@@ -37,7 +34,7 @@ func (s *parameterSet) id() string {
 
 // shouldShare reports whether a run would refer to its common parameters.
 func (rn *runs) shouldShare(b binding) bool {
-	return b.common != nil && b.common.size >= minSharedSize && rn.hasFeature(featureSharedParameters)
+	return b.common != nil && b.common.size >= minSharedSize
 }
 
 // storedSize returns how many bytes of parameters the record of a run would have.

@@ -72,18 +72,6 @@ func TestShared_ItemsReferToTheirCommonValues(t *testing.T) {
 	require.Equal(t, map[string]string{"item": "19", "schema": schema}, launched[19])
 }
 
-// An earlier version would launch a run without the parameters that it refers to.
-func TestShared_NotDuringAnUpgrade(t *testing.T) {
-	w := newBudgetWorld(t, 100_000)
-	w.deploy("a/prod/work", "batch", object{"parameters": largeDefaults(30)})
-	w.do("features")
-	r := w.run("a/prod/work", w.start("a/prod/work", 1)[0])
-	require.Len(t, r.Parameters, 30)
-	require.Zero(t, w.sharedRecords())
-	w.request(StartRuns{Job: "a/prod/work", Runs: make([]NewRun, 100)})
-	require.ErrorContains(t, w.reply.Err, "start at most 69 in one request")
-}
-
 func TestCancelRuns_ContinuesAndSparesLaterRuns(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	w.deploy("a/prod/work", "batch", object{"isolation": "fresh"})

@@ -67,9 +67,6 @@ func (op StartRuns) Stages() (stages []StageInputs) {
 
 // stage writes inputs ahead of their runs.
 func (rn *runs) stage(op StageInputs) (result Result) {
-	if !rn.hasFeature(featureAcceptedRuns) {
-		return result
-	}
 	for _, sequence := range slices.Sorted(maps.Keys(rn.staged)) {
 		if rn.now-rn.staged[sequence].at > stagedTTL {
 			rn.dropStaged([]uint64{sequence})

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -84,9 +83,6 @@ func (sc *secrets) find(name string) *record.Secret { return sc.findSecret(name)
 
 // set makes a new version of a secret.
 func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
-	if !sc.hasFeature(admit.FeatureSecrets) {
-		return Result{}, conflict("not all schedulers can store secrets yet: upgrade them first")
-	}
 	old := sc.find(op.Name)
 	if old.GetLast() != op.After {
 		return Result{}, &Error{

@@ -122,7 +122,4 @@ func (s *state) editGroup(g *deployGroup) *record.Group {
 	return change(&s.ledger, &g.entry, proto.CloneOf, func(g *record.Group) string { return record.GroupKey(g.Id) })
 }
 
-// hasFeature reports whether a feature may be used.
-func (s *state) hasFeature(feature string) bool { return slices.Contains(s.features, feature) }
-
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

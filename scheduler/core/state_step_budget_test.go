@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -239,16 +238,6 @@ func TestRemoveJob_ContinuesOverStepsAndLeaders(t *testing.T) {
 	for key := range w.records {
 		require.NotContains(t, key, record.PrefixTask)
 	}
-}
-
-// While an earlier version, which would not continue a sweep, may lead next, everything is cancelled in one step.
-func TestRemoveJob_InOneStepDuringAnUpgrade(t *testing.T) {
-	w := newBudgetWorld(t, 100_000)
-	w.deploy("a/prod/work", "batch", object{})
-	w.start("a/prod/work", 1500)
-	w.do("features " + admit.FeatureWorkflows)
-	w.must(RemoveJob{Job: "a/prod/work"})
-	require.Zero(t, w.states("a/prod/work")[runActive])
 }
 
 func TestDeploy_LaunchesNothingOnTheOldSpecWhileRunsMove(t *testing.T) {

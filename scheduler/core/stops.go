@@ -10,9 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureStops means that a scheduler respects stops.
-const featureStops = "stops"
-
 // activeStop returns the stop in effect for a kind of work, nil if the work is allowed.
 func (s *state) activeStop(kind api.Work) *record.Stop {
 	if rec := s.stops[kind]; rec != nil && (rec.Until == 0 || s.now < rec.Until) {
@@ -37,9 +34,6 @@ func (s *state) rejectIfStopped(kind api.Work) *Error {
 
 // stop suspends kinds of work until they are resumed.
 func (st *stops) stop(op StopWork, actor string) (Result, *Error) {
-	if !st.hasFeature(featureStops) {
-		return Result{}, conflict("not all schedulers support `perigee hold` yet: upgrade them first")
-	}
 	for _, kind := range op.Kinds {
 		st.put(&record.Stop{What: string(kind), Reason: op.Reason, By: actor, At: st.now, Until: op.Until})
 	}

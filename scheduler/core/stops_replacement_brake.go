@@ -48,7 +48,7 @@ func (st *stops) recordLoss(t *task) {
 		l.baseline = 0
 	}
 	l.times, l.baseline = append(l.times, st.now), max(l.baseline, st.running)
-	if n := len(l.times); n >= minLosses && n*lossDivisor > l.baseline && !braked && st.hasFeature(featureStops) {
+	if n := len(l.times); n >= minLosses && n*lossDivisor > l.baseline && !braked {
 		l.next = st.now * 1000
 		st.put(&record.Stop{What: string(api.WorkReplacements), By: byPerigee, At: st.now,
 			Reason: fmt.Sprintf("%d of %d tasks were lost within %s: they are replaced slowly, "+

@@ -11,7 +11,6 @@ import (
 // disaster is a cluster of ten racks with 200 tasks, of which some racks are cut off.
 func disaster(t *testing.T, cutOff ...string) *cluster {
 	c := newCluster(t, 10)
-	c.play(Features{Names: KnownFeatures()})
 	c.deploy(`{"job":"web/prod/shop","kind":"service","instances":200,"ready":{"after":"1ms"},"spread":"rack"}`)
 	c.pass(minute)
 	for _, rack := range cutOff {

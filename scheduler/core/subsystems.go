@@ -59,7 +59,6 @@ type state struct {
 	cfg      Config
 	trust    api.Trust // for executors
 	leader   *record.Leader
-	features []string      // supported by every live scheduler
 	caller   *admit.Caller // of the request being executed
 	nextStep int64         // see stepAt
 	// scratchTimeline is a single-entry timeline that setTaskState reuses.

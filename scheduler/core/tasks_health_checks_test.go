@@ -20,7 +20,7 @@ func TestChecks_PortNumberKeepsTasksApart(t *testing.T) {
 		`"ready":{"command":{"command":"true"}}`:               false,
 	} {
 		w := newWorld(t)
-		w.play("lead", "features checks", putChecked(1, settings), "offer a1 cpus=8 mem=8192")
+		w.play("lead", putChecked(1, settings), "offer a1 cpus=8 mem=8192")
 		tasks := w.live(checkedJob)
 		require.Equal(t, "a1", tasks[0].Agent)
 		require.Equal(t, isApart, tasks[1].Agent == "", settings)
@@ -30,7 +30,7 @@ func TestChecks_PortNumberKeepsTasksApart(t *testing.T) {
 func TestChecks_OldTaskCannotAnswerForNewOne(t *testing.T) {
 	const settings = `"ready":{"tcp":{"port":"8081"}}`
 	w := newWorld(t)
-	w.play("lead", "features checks", putChecked(1, settings), "offer a1 cpus=8 mem=8192", "offer a2 cpus=8 mem=8192",
+	w.play("lead", putChecked(1, settings), "offer a1 cpus=8 mem=8192", "offer a2 cpus=8 mem=8192",
 		"update abcd-000001 RUNNING ready", "update abcd-000002 RUNNING ready")
 	require.NotContains(t, w.play(putChecked(2, settings), "offer a1 cpus=7 mem=7000"), "LAUNCH")
 	require.Contains(t, w.play("offer a3 cpus=8 mem=8192"), "LAUNCH")
@@ -41,7 +41,7 @@ const commandCheck = `"ready":{"command":{"command":"true"}}`
 // newUnreadyWorld has two instances, one of whose tasks has become unready.
 func newUnreadyWorld(t *testing.T, task string) *world {
 	w := newWorld(t)
-	w.play("lead", "features checks", putChecked(1, commandCheck), "offer a1 cpus=8 mem=8192",
+	w.play("lead", putChecked(1, commandCheck), "offer a1 cpus=8 mem=8192",
 		"update abcd-000001 RUNNING ready", "update abcd-000002 RUNNING ready",
 		"update "+task+" RUNNING unready=refused", "wait 1s")
 	return w

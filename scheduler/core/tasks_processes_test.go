@@ -65,7 +65,6 @@ func TestProcesses_HooksEndAtASecondRequest(t *testing.T) {
 
 func startedWithHook(t *testing.T) (*world, string) {
 	w := newWorld(t)
-	w.do("features sidecars")
 	w.do("lead")
 	w.do("connect")
 	w.do(`put {"job":"web/prod/site","kind":"service","sidecars":[{"name":"proxy","command":"x"}],"after":[{"name":"collect","command":"x"}]}`)

@@ -346,7 +346,7 @@ func TestPerAgent_WaitsForTheReportOfAStrayAfterAFailover(t *testing.T) {
 	c.agents[0].up, c.agents[1].up = true, true
 	list := c.list()
 	list.Agents[0].AllocatedMemory = 100_000
-	c.play(Elected{Scheduler: "s2"}, Features{KnownFeatures()}, Connecting{}, Subscribed{FrameworkID: "f1"}, list)
+	c.play(Elected{Scheduler: "s2"}, Connecting{}, Subscribed{FrameworkID: "f1"}, list)
 	c.pass(2000)
 	require.Equal(t, []int{0, 1}, []int{len(c.agents[0].tasks), len(c.agents[1].tasks)})
 	c.pass(resendTime)

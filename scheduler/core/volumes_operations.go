@@ -172,10 +172,8 @@ func (vs *volumes) dismantle(v *volume, offered placement.Reservation) {
 			return
 		}
 		if vs.needsVerification(v) {
-			if vs.hasFeature(featureOneOffs) {
-				vs.storage.unverified = append(vs.storage.unverified, v)
-				vs.room--
-			}
+			vs.storage.unverified = append(vs.storage.unverified, v)
+			vs.room--
 			return
 		}
 		v.verifiedUntil = 0

@@ -197,7 +197,7 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 	if v == nil {
 		return Result{}, noSuchVolume(op.ID)
 	}
-	rec, j, canVerify := v.rec, vs.jobByKey[v.rec.Job], vs.hasFeature(featureOneOffs)
+	rec, j := v.rec, vs.jobByKey[v.rec.Job]
 	switch t := vs.userOf(v); {
 	case vs.isNeeded(v, j):
 		return Result{}, conflict("%s needs volume %s: pause, scale down or remove the job first, or run "+
@@ -222,13 +222,9 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 		vs.emitVolume(v, "volume.removed", "is forgotten, and its data was not erased")
 	case rec.State == volumeRemoving && (rec.Forced || !op.Force):
 		return Result{Job: rec.Job}, nil
-	case !op.Force && !canVerify && rec.Mount != "" && rec.State != volumeLost:
-		return Result{}, conflict("not all schedulers can verify a mount disk before it is erased: upgrade them first, "+
-			"or check the disk at %s and use --force", rec.Mount)
 	default:
 		rec = vs.editVolume(v)
-		// On a root disk, a volume's path has its ID, so no other can take its place during an upgrade.
-		rec.State, rec.Forced, rec.RemoveFailure = volumeRemoving, op.Force || !canVerify && rec.Mount == "", ""
+		rec.State, rec.Forced, rec.RemoveFailure = volumeRemoving, op.Force, ""
 		v.drops, v.retryAt = 0, 0
 		v.detach()
 		if v.isKnown && v.sentAt == 0 && v.reserved.Size == 0 {

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -171,8 +170,6 @@ func (h *webhooks) create(op CreateWebhook, actor string) (Result, *Error) {
 		}
 	}
 	switch {
-	case op.Webhook.Format != "" && !h.hasFeature(admit.FeatureNotifications):
-		return Result{}, conflict("not all schedulers support notifications yet: upgrade them first")
 	case inTeam >= h.maxPerTeam:
 		return Result{}, conflict("team %s already has %d webhooks, which is the limit (webhooks.per_team in the "+
 			"scheduler's configuration): remove an unused one", team, inTeam)

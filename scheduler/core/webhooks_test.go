@@ -323,14 +323,10 @@ func TestWebhook_NumbersAreBounded(t *testing.T) {
 	w.requireRejected(other, Conflict, "there are already 3 webhooks, which is the limit (webhooks.most")
 }
 
-// A scheduler without notifications would send CloudEvents to people.
-func TestWebhook_NotificationNeedsAllSchedulers(t *testing.T) {
+func TestWebhook_NotificationHasNoSecret(t *testing.T) {
 	t.Parallel()
 	w := newHooks(t)
 	op := site("web/prod/site")
 	op.Webhook.Format = api.FormatSlack
-	w.step(Features{})
-	w.requireRejected(op, Conflict, "not all schedulers support notifications yet: upgrade them first")
-	w.step(Features{Names: KnownFeatures()})
 	w.requireRejected(RotateSecret{ID: w.mustExecute(op).Webhook}, Conflict, "which are not signed")
 }

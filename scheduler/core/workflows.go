@@ -244,9 +244,8 @@ func (fs *workflows) cancelChildren(s *workflowTask) {
 		if !r.rec.State.Terminal() && !r.rec.Cancel {
 			fs.runs.cancelRun(r, s.cancelReason)
 		}
-		// An earlier version would not resume cancelling the child runs of a resolved task.
 		fs.charge(1)
-		if fs.turnOver() && fs.hasFeature(featureCancellations) {
+		if fs.turnOver() {
 			return
 		}
 	}

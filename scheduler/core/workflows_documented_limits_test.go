@@ -71,11 +71,6 @@ func TestLimit_Backfill(t *testing.T) {
 	require.Len(t, w.must(plan).Instants, api.MaxItems)
 	w.request(hours(api.MaxItems + 1))
 	require.ErrorContains(t, w.reply.Err, "more than 10000 intervals")
-
-	w.do("features") // during an upgrade, each run has its own copy of the defaults
-	w.request(hours(2200))
-	require.ErrorContains(t, w.reply.Err, "more than 8 MiB")
-	require.Empty(t, w.states("a/prod/flow"))
 }
 
 func TestLimit_ShareAmongMoreThanTenTeams(t *testing.T) {

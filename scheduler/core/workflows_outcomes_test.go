@@ -44,11 +44,6 @@ func TestRerun_KeepsAllButOneOfMaxItems(t *testing.T) {
 	op := StartRuns{Job: "a/prod/flow", Runs: []NewRun{{RerunOf: "earlier", Flow: Flow{Settled: []*record.ResolvedTask{
 		{Task: "first", State: runSucceeded, Values: flow.Values{"n": numbers(api.MaxItems)}.Text()},
 		{Task: "t0", Kept: kept}}}}}}
-	w.step(Features{})
-	w.request(op)
-	require.ErrorContains(t, w.reply.Err, "not all schedulers can keep the succeeded items of t0 yet")
-
-	w.step(Features{Names: KnownFeatures()})
 	id := w.must(op).Runs[0]
 	w.drain()
 	w.request(op)

@@ -78,8 +78,6 @@ type Options struct {
 	AgentDir string
 	// Now returns the wall clock's time; nil means time.Now.
 	Now func() time.Time
-	// Features overrides the features that this scheduler supports; nil means the core's.
-	Features []string
 	// Abandon, if not nil, requests a new framework id; see restore.Abandon.
 	Abandon func(restore.Abandoned) error
 
@@ -282,19 +280,12 @@ func (p *process) open(ctx context.Context) error {
 // connect creates the driver of a leadership.
 func (p *process) connect(executors mesos.ExecutorOptions, deliver engine.Deliver) engine.Driver {
 	o := p.mesos
-	o.Framework.WebUI, o.AllowsUnlisted = p.url, p.allowsUnlisted
+	o.Framework.WebUI = p.url
 	o.Executor, o.IsLeader, o.Logger = executors, p.leads, p.Log.With("part", "mesos")
 	o.Deliver = accountEnds(p.recorder, deliver)
 	d := mesos.New(o)
 	p.driver.Store(d)
 	return d
-}
-
-func (p *process) features() []string {
-	if p.Features != nil {
-		return p.Features
-	}
-	return core.KnownFeatures()
 }
 
 func (p *process) leads() bool { return p.engine.Leads() }
@@ -322,7 +313,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		},
 		History: p.engineHistory(), Journal: p.journal, Lease: p.lease, Logger: p.Log.With("part", "engine"),
 		MaxEvents: p.Config.Events.Keep,
-		Features:  p.features(), Now: p.Now, OnWork: p.onWork, OnDurable: p.accountFinished,
+		Features:  announcedFeatures, Now: p.Now, OnWork: p.onWork, OnDurable: p.accountFinished,
 		Trust:          p.executorTrust,
 		QueryGates:     p.gates.Enqueue,
 		Balance:        p.balancers.Change,

@@ -78,7 +78,7 @@ func beginDrains(b *testing.B) *drainCluster {
 	require.NoError(b, err)
 	executors, quiet := mesos.ExecutorOptions{URL: "http://127.0.0.1:1/executor", SHA256: strings.Repeat("0", 64)},
 		slog.New(slog.DiscardHandler)
-	d := &drainCluster{b, engine.New(engine.Options{Journal: j, Logger: quiet, Features: []string{"holds"},
+	d := &drainCluster{b, engine.New(engine.Options{Journal: j, Logger: quiet,
 		Connect: func(deliver engine.Deliver) engine.Driver {
 			return mesos.New(mesos.Options{
 				Master: cluster.MasterAddr(), Executor: executors, Deliver: deliver, Logger: quiet,

@@ -12,7 +12,7 @@ import (
 // openJournal opens the configured journal.
 func (p *process) openJournal(ctx context.Context) (err error) {
 	if p.openStorage != nil {
-		p.journal, p.lease = p.openStorage(p.url, p.features())
+		p.journal, p.lease = p.openStorage(p.url, announcedFeatures)
 		return nil
 	}
 	p.storage, err = storage.Connect(ctx, p.Config, p.Log)
@@ -41,7 +41,8 @@ func (p *process) openLease() (err error) {
 	if p.openStorage != nil {
 		return nil
 	}
-	p.lease, err = p.storage.Lease(storage.LeaseOptions{Address: p.url, Version: build.Version, Features: p.features(),
+	p.lease, err = p.storage.Lease(storage.LeaseOptions{Address: p.url, Version: build.Version,
+		Features: announcedFeatures,
 		Position: p.journalPosition, HistoryIndex: p.historyProgress, RefreshInterval: publishInterval, Now: p.Now,
 		Logger: p.Log.With("part", "lease")})
 	return err

@@ -40,11 +40,6 @@ type listingRequest struct {
 	retryAt  time.Time
 }
 
-// allowsUnlisted reports whether every scheduler that may lead next understands unlisted tasks.
-func (p *process) allowsUnlisted() bool {
-	return slices.Contains(p.engine.View().Observed.Features, core.FeatureListing)
-}
-
 // runLister runs a lister during each leadership, until ctx ends.
 func (p *process) runLister(ctx context.Context) error {
 	for ctx.Err() == nil {
@@ -157,7 +152,7 @@ func (l *lister) sync(v *engine.View, job string) {
 
 // mislisted returns the tasks of a job whose executors need a message.
 func (l *lister) mislisted(v *engine.View, job string, driver *mesos.Driver) (toList, toUnlist []*record.Task) {
-	r, mayUnlist := v.Job(job), l.allowsUnlisted()
+	r := v.Job(job)
 	v.JobTasks(job, "", func(t *record.Task) bool {
 		if t.State.Terminal() || !l.isRouted(v.Deploy(job, t.Deploy)) {
 			return true
@@ -166,7 +161,7 @@ func (l *lister) mislisted(v *engine.View, job string, driver *mesos.Driver) (to
 		switch isListed, serves := driver.IsListed(t.Id), engine.IsServing(r, t); {
 		case isRunning && serves && !isListed:
 			toList = append(toList, t)
-		case isRunning && !serves && isListed && mayUnlist,
+		case isRunning && !serves && isListed,
 			// Core has this state from the master, as after a partition. The executor's response corrects it.
 			t.State == record.TaskState_TASK_STATE_STARTING && !isListed:
 			toUnlist = append(toUnlist, t)

@@ -19,10 +19,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/daemon"
 )
 
-func withFeatures(features ...string) func(*daemon.Options) {
-	return func(o *daemon.Options) { o.Features = features }
-}
-
 func (s *schedulerGroup) schedulers(p *process) []api.Scheduler {
 	s.Helper()
 	all, err := p.Schedulers(context.Background())
@@ -42,33 +38,33 @@ func (s *schedulerGroup) awaitSchedulers(p *process, n int) (all []api.Scheduler
 	return all
 }
 
-// Every scheduler lists all of them with their features. A leader uses a feature only while all support
-// it.
-func TestSchedulers_ReportFeatures(t *testing.T) {
+// featuresOf7f30900c is what a leader of that release looks for in the lease.
+const featuresOf7f30900c = `
+	holds stops quotas balancers placing templates volumes before pool-backoff checks images sidecars outputs
+	memory guests secrets identity buckets notifications run-env workflows pool-stages cancellations
+	shared-parameters accepted-runs kept-items containers long-repeats max-running per-agent one-off-tasks
+	port-quotas process-settings run-resources named-networks autoscale listing private-ports ignore-sidecars
+	teardowns suspended-holds`
+
+func TestSchedulers_ListEachOther_AndAnnounceTheFeaturesOfTheLastRelease(t *testing.T) {
 	t.Parallel()
 	bubble.RealTime(t, "ZooKeeper")
 	s := beginGroup(t, 0)
-	first := s.start(withFeatures("x", "y"))
+	first := s.start()
 	s.leader(first)
-	usable := func(want ...string) {
-		t.Helper()
-		s.eventually("usable is what all know", func() bool {
-			return strings.Join(first.status().UsableFeatures, " ") == strings.Join(want, " ")
-		})
-	}
-	usable("x", "y")
-	second := s.start(withFeatures("y", "z"))
-	usable("y")
+	second := s.start()
 	s.eventually("both stand for election", func() bool { return len(second.status().Schedulers) == 2 })
-	older := s.start(withFeatures())
-	usable()
+	third := s.start()
 	all := s.awaitSchedulers(second, 3)
 	require.Equal(t, first.Base(), all[0].Address)
 	require.Equal(t, api.RoleLeader, all[0].Role)
 	require.Nil(t, all[0].Lag)
-	require.Equal(t, []string{"x", "y"}, all[0].Features)
+	features := strings.Fields(featuresOf7f30900c)
+	require.Len(t, features, 41)
+	require.ElementsMatch(t, features, all[0].UsableFeatures)
 	for _, status := range all {
 		require.Equal(t, build.Version, status.Version)
+		require.ElementsMatch(t, features, status.Features)
 		if status.Address != first.Base() {
 			require.Equal(t, api.RoleStandby, status.Role)
 			require.NotNil(t, status.Lag)
@@ -82,11 +78,8 @@ func TestSchedulers_ReportFeatures(t *testing.T) {
 		}
 		return true
 	})
-	require.NoError(t, older.end())
-	usable("y")
+	require.NoError(t, third.end())
 	s.awaitSchedulers(second, 2)
-	require.NoError(t, second.end())
-	usable("x", "y")
 }
 
 // logRecorder keeps a scheduler's log, and passes it on.

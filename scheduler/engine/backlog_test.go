@@ -31,7 +31,7 @@ func TestBacklog_LetsOthersOvertakeABurst(t *testing.T) {
 		all = append(all, w.submit(w.Context(), runs("web/prod/small", 1)),
 			w.submitRequest(w.Context(), core.Request{Actor: "ml", Op: runs("ml/prod/large", 1100)}))
 		w.journal.open()
-		w.quiesce()
+		w.advance(time.Minute) // later steps create the runs
 		for _, a := range all {
 			require.True(w, a.done)
 			require.NoError(w, a.err)
@@ -45,7 +45,17 @@ func TestBacklog_LetsOthersOvertakeABurst(t *testing.T) {
 		}
 		require.Equal(w, 1, appendOf("web/prod/small"))
 		require.Equal(w, 2, appendOf("ml/prod/large"))
-		require.Len(w, w.journal.written()[before:], 9, "one large request in each append")
+		accepted, appends := map[string]bool{}, 0
+		for _, group := range w.journal.written()[before:] {
+			known := len(accepted)
+			for _, p := range group[0].Puts {
+				if strings.HasPrefix(p.Key, record.PrefixAccepted) {
+					accepted[p.Key] = true
+				}
+			}
+			appends += min(len(accepted)-known, 1)
+		}
+		require.Equal(w, 9, appends, "one large request in each append")
 	})
 }
 
@@ -56,10 +66,12 @@ func TestReply_MayExceedAnEntry(t *testing.T) {
 		w.start()
 		w.do(batch(w, job))
 		for range 5 {
-			w.do(runs(job, 4200))
+			w.submit(w.Context(), runs(job, 4200))
+			w.advance(10 * time.Second)
 		}
 		cancel := core.Request{IdempotencyKey: "k", Digest: "d", Op: core.CancelRuns{Job: job}}
 		first := w.submitRequest(w.Context(), cancel)
+		w.advance(time.Minute)
 		require.NoError(w, first.err)
 		require.Greater(w, len(fmt.Sprintf("%q", first.result.Runs)), journal.MaxEntryBytes)
 		require.NoError(w, w.stop())
@@ -81,7 +93,7 @@ func TestReply_MayExceedAnEntry(t *testing.T) {
 func TestReply_HasBoundedWarnings(t *testing.T) {
 	inBubble(t, func(w *world) {
 		const job = "etl/prod/load"
-		w.start(withFeatures)
+		w.start()
 		w.do(batch(w, job))
 		tasks := map[string]*api.WorkflowTask{}
 		for i := range 1000 {

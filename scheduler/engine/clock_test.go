@@ -217,13 +217,11 @@ func (w *world) inForce() (all []string) {
 
 var allTemporary = []string{"pause", "scale", "skip-health", "hold", "stop"}
 
-func withKnownFeatures(o *engine.Options) { o.Features = core.KnownFeatures() }
-
 // Temporary changes last at least as long as requested, and at most twice as long, after the clock was set back.
 func TestClockThatIsSetBack_TemporaryChanges(t *testing.T) {
 	inBubble(t, func(w *world) {
 		var clock setClock
-		w.start(clock.options, withKnownFeatures)
+		w.start(clock.options)
 		w.subscribe()
 		w.advance(time.Minute)
 		clock.set(-time.Hour)
@@ -239,7 +237,7 @@ func TestClockThatIsSetBack_TemporaryChanges(t *testing.T) {
 func TestClockThatIsSetForward_TemporaryChanges(t *testing.T) {
 	inBubble(t, func(w *world) {
 		var clock setClock
-		w.start(clock.options, withKnownFeatures)
+		w.start(clock.options)
 		w.subscribe()
 		w.makeTemporaryChanges(clock.now().Add(time.Hour))
 		w.advance(30 * time.Minute)
@@ -264,8 +262,6 @@ func TestSkew_TemporaryChanges(t *testing.T) {
 	inBubbles(t, 0, func(s *schedulerGroup) {
 		var skewed, right setClock
 		a, b := s.add("a", skewed.options), s.add("b", right.options)
-		a.lease.SetFeatures(core.KnownFeatures()...)
-		b.lease.SetFeatures(core.KnownFeatures()...)
 		s.quiesce()
 		s.requireLeader(a)
 		a.makeTemporaryChanges(skewed.now().Add(time.Hour))

@@ -20,7 +20,7 @@ func countRuns(v *engine.View) (n int) {
 
 func TestDo_ReturnsAllRunsOfLargeRequest(t *testing.T) {
 	inBubble(t, func(w *world) {
-		w.start(withFeatures)
+		w.start()
 		w.do(batch(w, "ci/prod/test"))
 		op := runs("ci/prod/test", 1000)
 		for i := range op.Runs {
@@ -50,7 +50,7 @@ func TestDo_ReturnsAllRunsOfLargeRequest(t *testing.T) {
 func TestDo_LargeWorkWaitsForAHistoryThatIsBehind(t *testing.T) {
 	inBubble(t, func(w *world) {
 		var s fakeHistory
-		w.start(withFeatures, s.configure)
+		w.start(s.configure)
 		w.do(batch(w, "ci/prod/test"))
 		s.behind.Store(true)
 		a := w.submit(w.Context(), runs("ci/prod/test", 2000))
@@ -65,7 +65,7 @@ func TestDo_LargeWorkWaitsForAHistoryThatIsBehind(t *testing.T) {
 // Otherwise a rerun or a backfill that follows would leave out the runs that are not cancelled yet.
 func TestDo_CancellationWaitsForRuns(t *testing.T) {
 	inBubble(t, func(w *world) {
-		w.start(withFeatures)
+		w.start()
 		w.do(batch(w, "ci/prod/test"))
 		op := runs("ci/prod/test", 1000)
 		for i := range op.Runs {

@@ -229,7 +229,7 @@ func TestBackPressure(t *testing.T) {
 			require.NoError(w, a.err)
 			require.Len(w, a.result.Runs, 50)
 		}
-		require.Equal(w, uint64(400+3+held), w.engine.Stats.Inputs.Load(), "nothing was dropped")
+		require.Equal(w, uint64(400+2+held), w.engine.Stats.Inputs.Load(), "nothing was dropped")
 	})
 }
 

@@ -68,8 +68,7 @@ type Options struct {
 	Elected core.Elected
 	// Trust, if not nil, returns the current value for Elected.Trust.
 	Trust func() api.Trust
-	// Features lists the features that this version supports. The core may use features that all members of the lease
-	// support.
+	// Features is what this scheduler announces; see lease.Member.
 	Features []string
 	// BeforeStepDown, if not nil, is called before this scheduler steps down, while it can still write, so that it can
 	// save pending state.

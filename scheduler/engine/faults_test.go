@@ -8,7 +8,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -49,8 +48,6 @@ func (f *faults) clear() { f.armed.Store(false) }
 func matchWork(name string, activity core.Activity) func(core.Work) bool {
 	return func(w core.Work) bool { return w.Name == name && w.Activity == activity }
 }
-
-func withFeatures(o *engine.Options) { o.Features = core.KnownFeatures() }
 
 func release(job string) core.ReleaseQuarantine {
 	return core.ReleaseQuarantine{Owner: core.Owner{Kind: api.QuarantineJob, Name: job}}

@@ -176,7 +176,7 @@ func TestQuarantine_OfAService(t *testing.T) {
 	inBubble(t, func(w *world) {
 		const job = "shop/prod/api"
 		agents := core.Agents{Agents: []placement.Agent{{ID: "a1", Host: "host-a1", Active: true}}}
-		w.start(withFeatures)
+		w.start()
 		w.subscribe()
 		w.do(service(w, job, 1))
 		w.deliver(agents, offer("a1"))

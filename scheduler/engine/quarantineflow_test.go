@@ -17,7 +17,7 @@ const workflow = "etl/prod/flow"
 // returns the workflow's run, and the running task of the first.
 func startWorkflow(w *world) (run, task string) {
 	w.Helper()
-	w.start(withFeatures, func(o *engine.Options) { o.Core.FinishedKeep = 1 })
+	w.start(func(o *engine.Options) { o.Core.FinishedKeep = 1 })
 	w.subscribe()
 	w.do(batch(w, poisoned))
 	own := api.Spec{Command: "./report", Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -175,12 +174,12 @@ func TestEventsOfASplitStep(t *testing.T) {
 		f, err := w.engine.Follow("i1-0-0")
 		require.NoError(w, err)
 		w.do(batch(w, "etl/prod/load"))
-		op := runs("etl/prod/load", 3000)
-		value := strings.Repeat("x", 300)
-		for i := range op.Runs {
-			op.Runs[i].Parameters = map[string]string{"n": value}
+		w.journal.close()
+		for range 250 { // they are decided during the first one's append, and share the next
+			w.submit(w.Context(), runs("etl/prod/load", 50))
 		}
-		w.do(op)
+		w.journal.open()
+		w.quiesce()
 		groups := w.journal.written()
 		group := groups[len(groups)-1]
 		require.Greater(w, len(group), 3, "more than 500 KB are a group of entries")

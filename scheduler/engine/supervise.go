@@ -11,7 +11,6 @@ import (
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
-	"github.com/perigee-sched/perigee/scheduler/store/lease"
 )
 
 // errReload means that the core requested to be reloaded.
@@ -73,18 +72,15 @@ func (l *leadership) runCore(ctx context.Context, w *writer, reloaded bool) erro
 	if l.e.opts.Trust != nil {
 		elected.Trust = l.e.opts.Trust()
 	}
-	members, _ := l.e.members()
-	features := lease.CommonFeatures(members)
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return w.run(groupCtx) })
-	group.Go(func() error { return l.deliverFeatures(groupCtx, features) })
 	group.Go(func() error { return l.deliverHistories(groupCtx) })
 	loopDone := make(chan struct{})
 	go func() { // not in group, since it may never return
 		defer close(loopDone)
 		err := l.load(w)
 		if err == nil {
-			err = l.loop(groupCtx, w, stepInputs{events: []core.Input{elected, core.Features{Names: features}}})
+			err = l.loop(groupCtx, w, stepInputs{events: []core.Input{elected}})
 		}
 		out := effects{end: err}
 		if f := (*failure)(nil); errors.As(err, &f) {
@@ -188,7 +184,7 @@ func (l *leadership) quarantineSuspect(ctx context.Context, w *writer) error {
 		return nil
 	}
 	q, ok := v.quarantineOf(core.OwnerOf(s), s.Reason)
-	if !ok || v.Leader().GetElectedAt() > s.At { // an older version has led since, and ignored the record
+	if !ok {
 		return l.writeQuarantine(ctx, w, nil)
 	}
 	l.e.log.Error("the last leader died in a step; quarantining what it worked on", "kind", s.Kind, "name", s.Name)

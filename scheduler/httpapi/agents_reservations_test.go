@@ -16,7 +16,6 @@ import (
 func TestHolders_AreNamedToThoseWhoSeeThem(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t, withAccess(httpapi.ReadsTeam))
-		w.features()
 		const spec = `{"kind":"service","command":"x","resources":{"cpus":0.1,"memory":"32MiB"},"ports":["db"],
 			"port_mappings":{"db":{"host":31001}}}`
 		admin := w.token("admin", "*")

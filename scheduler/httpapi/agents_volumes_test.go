@@ -80,7 +80,6 @@ func testVolumes_MountDisksAreErasedByForceOnlyByOperatorsOfAllTeams(t *testing.
 func TestExecVolume_HasTheRulesOfExec_AndNoListedJob(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t, withAccess(httpapi.ReadsTeam))
-		w.features()
 		ids := w.listVolumes("shop/prod/db", "shop/test/db")
 		prod, test := "/v1/volumes/"+ids[0]+"/exec", "/v1/volumes/"+ids[1]+"/exec"
 		deployer, operator := w.token("deployer", "shop"), w.token("operator", "shop")

@@ -16,7 +16,6 @@ import (
 func TestVisible_FileContents(t *testing.T) { bubble.Run(t, testVisible_FileContents) }
 func testVisible_FileContents(t *testing.T) {
 	w := begin(t, withAccess(httpapi.ReadsOpen), withHistory)
-	w.features()
 	deployer, viewer := w.token("deployer", "alpha"), w.token("viewer", "alpha")
 	outsiders := [][]string{nil, {w.token("admin", "beta")}, {w.token("admin", "alpha", "devel")}}
 	const task = `"command":"true","resources":{"cpus":0.1,"memory":"64MiB"},

@@ -20,7 +20,6 @@ func withJobName(job, spec string) string { return strings.Replace(spec, "{", `{
 func TestVisible_NothingOfOtherTeams(t *testing.T) { bubble.Run(t, testVisible_NothingOfOtherTeams) }
 func testVisible_NothingOfOtherTeams(t *testing.T) {
 	w := begin(t, withAccess(httpapi.ReadsTeam), withHistory)
-	w.features()
 	admin, alpha, beta := w.token("admin", "*"), w.token("operator", "alpha"), w.token("operator", "beta")
 	create := func(path, body, header string) {
 		t.Helper()
@@ -71,7 +70,6 @@ func testVisible_NothingOfOtherTeams(t *testing.T) {
 func TestVisible_QuotaOfAStage(t *testing.T) { bubble.Run(t, testVisible_QuotaOfAStage) }
 func testVisible_QuotaOfAStage(t *testing.T) {
 	w := begin(t, withAccess(httpapi.ReadsTeam))
-	w.features()
 	admin, devel := w.token("admin", "*"), w.token("deployer", "alpha", "devel")
 	require.Equal(t, http.StatusCreated, w.do("PUT", "/v1/jobs/alpha/staging/secret", service, admin).status)
 	require.Equal(t, http.StatusCreated, w.do("PUT", "/v1/jobs/alpha/devel/mine", service, admin).status)
@@ -92,7 +90,6 @@ func TestVisible_BalancerOfAnotherTeam(t *testing.T) {
 }
 func testVisible_BalancerOfAnotherTeam(t *testing.T) {
 	w := begin(t, withAccess(httpapi.ReadsTeam))
-	w.features()
 	spec := strings.Replace(service, "{", `{"balancer": {"groups": ["main"], "service": "shop", "path": "/"},`, 1)
 	admin, alpha := w.token("admin", "*"), w.token("deployer", "alpha")
 	a := w.do("PUT", "/v1/jobs/beta/prod/secret", spec, admin)

@@ -13,7 +13,6 @@ import (
 func TestHoldWork(t *testing.T) { bubble.Run(t, testHoldWork) }
 func testHoldWork(t *testing.T) {
 	w := begin(t)
-	w.features()
 	w.put("web/prod/hello", service)
 	require.JSONEq(t, `{"changed":true}`,
 		w.do("POST", "/v1/holds", `{"work":["deploys"],"reason":"database migration"}`).body)
@@ -31,7 +30,6 @@ func testHoldWork(t *testing.T) {
 func TestHoldWork_BadInput(t *testing.T) { bubble.Run(t, testHoldWork_BadInput) }
 func testHoldWork_BadInput(t *testing.T) {
 	w := begin(t)
-	w.features()
 	for _, c := range []struct{ body, want string }{
 		{`{"reason":"x"}`, "body.work: is missing: it lists what to hold, of deploys, crons, bounces"},
 		{`{"work":["replacements"],"reason":"x"}`,

@@ -9,19 +9,11 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
-	"github.com/perigee-sched/perigee/scheduler/core"
 )
-
-// features lets schedulers use all features, as if all were of this version.
-func (w *world) features() {
-	w.Helper()
-	w.deliver(core.Features{Names: core.KnownFeatures()})
-}
 
 func TestQuota(t *testing.T) { bubble.Run(t, testQuota) }
 func testQuota(t *testing.T) {
 	w := begin(t)
-	w.features()
 	w.put("web/prod/hello", service)
 	w.put("web/devel/build", batch)
 	require.Equal(t, http.StatusOK,
@@ -50,7 +42,6 @@ func testQuota(t *testing.T) {
 func TestQuota_BadInput(t *testing.T) { bubble.Run(t, testQuota_BadInput) }
 func testQuota_BadInput(t *testing.T) {
 	w := begin(t)
-	w.features()
 	for _, c := range []struct{ body, want string }{
 		{`{"weight":-1}`, "body.weight: is -1: it must be from 0.01 to 100"},
 		{`{"other":{"cpus":-4}}`, "body.other.cpus: must be from 0 to 10^12; leave cpus out for no limit"},

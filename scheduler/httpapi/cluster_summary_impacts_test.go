@@ -9,7 +9,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
-	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
 // impacts returns a line for each impact of the summary.
@@ -92,7 +91,6 @@ func testImpacts_CrashLoopKeepsItsStart(t *testing.T) {
 func TestSummary_CountsNoInternalJobs(t *testing.T) { bubble.Run(t, testSummary_CountsNoInternalJobs) }
 func testSummary_CountsNoInternalJobs(t *testing.T) {
 	w := begin(t)
-	w.deliver(core.Features{Names: core.KnownFeatures()})
 	w.put("data/prod/etl", `{"kind":"workflow","tasks":{"load":{`+work+`}}}`)
 	s := read[api.Summary](w, "/v1/summary")
 	require.Equal(t, map[string]int{"idle": 1}, s.Statuses)

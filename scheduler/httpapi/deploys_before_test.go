@@ -43,7 +43,6 @@ func TestBefore_BeyondTheQuota(t *testing.T) {
 		const spec = `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"},
 			"update":{"before":{"command":"./migrate","resources":{"cpus":0.2,"memory":"64MiB"}},"deadline":"10s"}}`
 		w := begin(t)
-		w.features()
 		w.do("PUT", "/v1/jobs/web/prod/other",
 			`{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"}}`)
 		planWith := func(cpus string) string {
@@ -66,7 +65,6 @@ func TestBefore_RollbackAfterItsFailureWarns(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const job, spec = "web/prod/site", `{"kind":"service","ready":{"after":0},` + work
 		w := begin(t)
-		w.features()
 		for i, version := range []string{"1", "2"} {
 			w.put(job, spec+`,"env":{"V":"`+version+`"}}`)
 			w.awaitDeployEnd(job, uint32(i+1), api.DeploySucceeded)
@@ -99,7 +97,6 @@ func TestBefore_NamesItsPausedJob(t *testing.T) {
 func TestBefore_MasksSecretsInItsLog(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t, withSecretKeys)
-		w.features()
 		w.setSecret("web/db", `{"fields":{"owner":"swordfish"}}`)
 		w.put("web/prod/site", `{"kind":"service","secrets":{"A":"db#owner"},"update":{"before":"m"},`+work+`}`)
 		task := w.awaitRunning("web/prod/site--before", 1)[0].ID

@@ -81,7 +81,6 @@ func TestCommandLine_NamesTheDeployOfAMigration(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const job, before = "web/test/shop", "web/test/shop--before"
 		w := begin(t)
-		w.features()
 		w.mustCLI(shopFile+"command: ./serve", "deploy", "-")
 		var runs []string
 		for i, command := range []string{"./one", "./two"} {

@@ -44,7 +44,6 @@ func testFailedGroup_OutlastsOthers(t *testing.T) {
 func TestVisible_GroupsAndBuilds(t *testing.T) { bubble.Run(t, testVisible_GroupsAndBuilds) }
 func testVisible_GroupsAndBuilds(t *testing.T) {
 	w := begin(t, withAccess(httpapi.ReadsTeam))
-	w.features()
 	admin, alpha := w.token("admin", "*"), w.token("viewer", "alpha")
 	w.do("PUT", "/v1/jobs/beta/prod/app", site(`"env": {"GIT_SHA": "9f86d08"}`), admin)
 	w.do("POST", "/v1/deploy-groups", `{"specs": [`+withJobName("beta/prod/pay", site(neverStarts))+","+

@@ -15,7 +15,6 @@ func TestPlan_WarnsOfTheRoutesOfOthers(t *testing.T) {
 				`","traefik.http.routers.r.rule":"Host(\"a\") && Path(\"/\")"},` + work + `}`
 		}
 		w := begin(t)
-		w.features()
 		w.put("web/prod/site", spec("http"))
 		own := w.do("POST", "/v1/jobs/web/prod/next/plan", spec("http@mesos")).body
 		foreign := w.do("POST", "/v1/jobs/ads/prod/site/plan", spec("http_site-prod-web@mesos")).body

@@ -22,7 +22,6 @@ const redeployPath = "/v1/jobs/" + shop + "/redeploy"
 func TestRedeploy_KeepsTheScale(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, r := begin(t), newFakeRegistry(t)
-		w.features()
 		w.put(shop, inImage(r.host+"/site:prod", `,"instances":1`))
 		w.awaitDeployEnd(shop, 1, api.DeploySucceeded)
 		w.mustCLI("", "scale", shop, "2")
@@ -40,7 +39,6 @@ func TestRedeploy_KeepsTheScale(t *testing.T) {
 func TestRedeploy_UndoesNoOtherChange(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, r := begin(t), newFakeRegistry(t)
-		w.features()
 		image := `"image":"` + r.host + `/site:prod"`
 		w.put(shop, batchUsing(image))
 		basedOn := read[api.Job](w, "/v1/jobs/"+shop).IntentRevision
@@ -77,7 +75,6 @@ func TestRedeploy_RestoresACopyInTheMirror(t *testing.T) {
 	bubble.RealTime(t, "docker-registry")
 	origin, target := registrytest.Start(t), registrytest.Start(t)
 	w := begin(t, withMirror(target))
-	w.features()
 	image, _ := origin.Push("site:1", zstdImage("a"))
 	w.put(shop, workflowInImage(image))
 	origin.Intercept(http.NotFound)

@@ -122,7 +122,6 @@ const overAnHour = 65 * time.Minute
 func TestSources_DeletedDigestsNeedAttention_UntilARedeploy(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, r := begin(t).withSourceChecks(), newFakeRegistry(t)
-		w.features()
 		image := r.host + "/site:prod"
 		jobs := map[string]string{
 			shop:               inImage(image, ""),
@@ -224,7 +223,6 @@ func TestSources_ADrainWarnsAndBegins(t *testing.T) {
 		bubble.RunSubtest(t, fmt.Sprint(status), func(t *testing.T) {
 			r := newFakeRegistry(t) // closed last, since it waits for the check that hangs
 			w := begin(t).withSourceChecks()
-			w.features()
 			w.put(shop, inImage(r.host+"/site:prod", ""))
 			w.put("web/test/idle", batchUsing(`"image":"`+r.host+`/idle:prod"`))
 			w.awaitDeployEnd(shop, 1, api.DeploySucceeded)
@@ -242,7 +240,6 @@ func TestSources_ADrainWarnsAndBegins(t *testing.T) {
 func TestSources_AreCheckedForMaintenanceInMesos(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, r := begin(t).withSourceChecks(), newFakeRegistry(t)
-		w.features()
 		w.put(shop, inImage(r.host+"/site:prod", ""))
 		agent := w.awaitRunning(shop, 1)[0].Agent
 		r.set(1, 0)
@@ -256,7 +253,6 @@ func TestSources_AreCheckedForMaintenanceInMesos(t *testing.T) {
 func TestSources_PlanWarnsOfExpiringAndRefusedURLs(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, s := begin(t).withSourceChecks(), newStore(t)
-		w.features()
 		s.setStatus("/private", http.StatusForbidden)
 		query := "?X-Amz-Expires=30&X-Amz-Signature=hunter2&X-Amz-Date=" + time.Now().UTC().Format("20060102T150405Z")
 		both := artifacts(s.URL+"/signed/a"+query, s.URL+"/private")
@@ -279,7 +275,6 @@ func TestSources_PlansShareTheWaitForAStore_AndNameTheLimit(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		r := newFakeRegistry(t)
 		w := begin(t).withSourceChecks()
-		w.features()
 		r.set(0, statusHangs)
 		var tasks []string
 		for i := range 201 {

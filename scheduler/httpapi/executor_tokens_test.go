@@ -249,16 +249,11 @@ func testIdentity_StatesOfKeys(t *testing.T) {
 	}
 }
 
-func TestIdentity_NeedsAnIssuerAndUpgradedSchedulers(t *testing.T) {
-	bubble.Run(t, testIdentity_NeedsAnIssuerAndUpgradedSchedulers)
+func TestIdentity_NeedsAnIssuer(t *testing.T) {
+	bubble.Run(t, testIdentity_NeedsAnIssuer)
 }
-func testIdentity_NeedsAnIssuerAndUpgradedSchedulers(t *testing.T) {
+func testIdentity_NeedsAnIssuer(t *testing.T) {
 	require.Contains(t, begin(t).do("PUT", "/v1/jobs/"+robot, withIdentity).body, "must set identity.issuer")
-	w := beginIdentity(t)
-	w.deliver(core.Features{})
-	w.requireError(409, "upgrade them first", "PUT", "/v1/jobs/shop/prod/new", withIdentity, w.admin)
-	w.requireError(409, "upgrade them first", "POST", robotGrants, ownStage, w.admin)
-	w.requireError(409, "upgrade them first", "POST", "/v1/identity/keys", "", w.admin)
 }
 
 // BenchmarkIdentity_Renewal measures an executor's request for two tokens.

@@ -327,8 +327,7 @@ func (m *mesos) run(ctx context.Context) {
 func (m *mesos) react(c core.Call) []core.Input {
 	switch c := c.(type) {
 	case core.Subscribe:
-		return []core.Input{core.Features{Names: core.KnownFeatures()},
-			core.Subscribed{FrameworkID: "fw-1", Master: "master:5050"},
+		return []core.Input{core.Subscribed{FrameworkID: "fw-1", Master: "master:5050"},
 			core.Agents{
 				Agents: []placement.Agent{
 					{

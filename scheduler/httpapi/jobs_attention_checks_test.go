@@ -17,7 +17,6 @@ func TestAttention_Checks(t *testing.T) { bubble.Run(t, testAttention_Checks) }
 func testAttention_Checks(t *testing.T) {
 	const job = "web/prod/shop"
 	w := begin(t)
-	w.deliver(core.Features{Names: core.KnownFeatures()})
 	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"},
 		"ready":{"tcp":{"port":8081}}}`)
 	task := w.awaitRunning(job, 1)[0]
@@ -58,7 +57,6 @@ func testJob_NeverReady(t *testing.T) {
 	const job = "web/prod/shop"
 	const spec = `{"kind":"service","ready":{"command":"true"},"update":{"deadline":"10s"},` + work
 	w := begin(t)
-	w.features()
 	w.put(job, spec+`,"instances":2}`)
 	for _, task := range w.awaitRunning(job, 2) {
 		report := &api.Report{Phase: api.PhaseRun}

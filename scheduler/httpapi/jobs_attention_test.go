@@ -77,7 +77,6 @@ func TestAttention_Workflow(t *testing.T) { bubble.Run(t, testAttention_Workflow
 func testAttention_Workflow(t *testing.T) {
 	const job = "data/prod/etl"
 	w := begin(t, withHistory)
-	w.deliver(core.Features{Names: core.KnownFeatures()})
 	w.put(job, fmt.Sprintf(`{"kind":"workflow","schedule":{"cron":"0 %d * * *"},
 		"tasks":{"load":{"command":"./load","resources":{"cpus":0.1,"memory":"64MiB"}}}}`, (time.Now().UTC().Hour()+12)%24))
 	finish := func(run string, code int) {
@@ -117,7 +116,6 @@ func TestAttention_Sidecar(t *testing.T) { bubble.Run(t, testAttention_Sidecar) 
 func testAttention_Sidecar(t *testing.T) {
 	const job = "web/prod/shop"
 	w := begin(t)
-	w.deliver(core.Features{Names: core.KnownFeatures()})
 	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"},
 		"sidecars":[{"name":"shipper","command":"./ship"}]}`)
 	task := w.awaitRunning(job, 1)[0].ID

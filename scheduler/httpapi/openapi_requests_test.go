@@ -144,7 +144,6 @@ func (w *world) prepare(command string, ids map[string]string) {
 		ids["$WEBHOOK"] = page.Items[0].ID
 	}
 	if strings.HasSuffix(command, "/v1/identity/keys") {
-		w.features() // a new leadership starts without any
 	}
 	if strings.Contains(command, "/v1/identity/keys/") {
 		keys := w.engine.View().SigningKeys().Keys

@@ -122,7 +122,7 @@ func (s schedulerHandlers) localStatus() api.Scheduler {
 		SlowMaster: v.Observed.Flow.SlowReason(), FirstVersion: v.Cluster().GetFirstVersion(),
 	}
 	if status.Leads {
-		out.Role, out.UsableFeatures = api.RoleLeader, v.Observed.Features
+		out.Role = api.RoleLeader
 	}
 	for _, m := range status.Schedulers {
 		if m.Candidate {
@@ -132,6 +132,9 @@ func (s schedulerHandlers) localStatus() api.Scheduler {
 			lease := schedulerFromLease(m)
 			out.Features, out.ClockAhead = lease.Features, lease.ClockAhead
 		}
+	}
+	if status.Leads {
+		out.UsableFeatures = out.Features
 	}
 	if s.Firehose != "" {
 		out.Firehose = firehoseOf(s.Firehose, v.Firehose())

@@ -18,7 +18,6 @@ const replicaJob = "data/prod/replica"
 // beginWithTeardown deploys a workflow with a setup and its teardown.
 func beginWithTeardown(t *testing.T) *world {
 	w := begin(t)
-	w.features()
 	w.put(replicaJob, `{"kind": "workflow", "tasks": {"create": {`+work+`}, "drop": {"undoes": ["create"], `+work+`}}}`)
 	return w
 }
@@ -98,7 +97,6 @@ func TestTeardown_WaitsInACancelledRun(t *testing.T) {
 func TestTeardown_IsSuggestedByPlan(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t)
-		w.features()
 		const tasks = `{"kind": "workflow", "tasks": {"create": {` + work + `},
 			"clean": {"needs": ["create"], "when": "ended", ` + work + `}`
 		require.Contains(t, w.plan(replicaJob, tasks+`}}`).Warnings, "clean: a task with `when: ended` does not run "+
@@ -154,7 +152,6 @@ func TestTeardown_IsNamedByAPause(t *testing.T) {
 func TestRerun_WarnsOfAHandlerInAnyEarlierRun(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t)
-		w.features()
 		w.put(replicaJob, `{"kind": "workflow", "tasks": {"create": {`+work+`},
 			"export": {"needs": ["create"], `+work+`}, "clean": {"needs": ["export"], "when": "ended", `+work+`}}}`)
 		run := replicaJob + "/" + w.startReplicaRun()

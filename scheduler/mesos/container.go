@@ -135,7 +135,7 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		Unlisted             bool                `json:"unlisted,omitempty"`
 	}{Key: launch.Key, Pulls: map[string]api.Pull{}, NeedsVolumes: len(launch.Volumes) > 0,
 		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec), NeedsChecks: admit.NeedsChecks(launch.Spec),
-		Unlisted: l.startsUnlisted(launch.Spec)}
+		Unlisted: startsUnlisted(launch.Spec)}
 	if l.proof != nil && launch.Key != "" {
 		extra.Key = l.proof(launch.Key)
 	}

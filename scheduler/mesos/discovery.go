@@ -69,9 +69,7 @@ func (l *launcher) describe(launch *core.Launch, task *mesos.TaskInfo, docker *m
 }
 
 // startsUnlisted reports whether a task waits for a message before it reports TASK_RUNNING; see package listing.
-func (l *launcher) startsUnlisted(spec *api.Spec) bool {
-	return l.allowsUnlisted != nil && IsRouted(spec.Kind, spec.Labels) && l.allowsUnlisted()
-}
+func startsUnlisted(spec *api.Spec) bool { return IsRouted(spec.Kind, spec.Labels) }
 
 // unlistedTasks has the tasks that may be running, although Mesos has them as TASK_STARTING.
 type unlistedTasks struct {

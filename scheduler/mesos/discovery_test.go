@@ -70,8 +70,8 @@ func TestLabels_HaveNoSecrets(t *testing.T) {
 }
 
 func TestDescribe_CostsRunsNothing(t *testing.T) {
-	l, launch := &launcher{allowsUnlisted: func() bool { return true }}, &core.Launch{Spec: serviceWith("traefik.a=b")}
-	require.True(t, l.startsUnlisted(launch.Spec))
+	l, launch := &launcher{}, &core.Launch{Spec: serviceWith("traefik.a=b")}
+	require.True(t, startsUnlisted(launch.Spec))
 	launch.Spec.Kind = api.KindBatch
 	var unlisted unlistedTasks
 	task := new(mesos.TaskInfo)
@@ -79,7 +79,7 @@ func TestDescribe_CostsRunsNothing(t *testing.T) {
 	require.Zero(t, testing.AllocsPerRun(10, func() {
 		unlisted.observeUpdate(u)
 		l.describe(launch, task, nil)
-		if task.Labels != nil || task.Discovery != nil || l.startsUnlisted(launch.Spec) {
+		if task.Labels != nil || task.Discovery != nil || startsUnlisted(launch.Spec) {
 			t.Error("a run is described like a service")
 		}
 	}))

@@ -39,8 +39,7 @@ type launcher struct {
 	loginURL   string // without the ticket
 	tickets    *loginTickets
 
-	mayRoute       RouteCheck
-	allowsUnlisted func() bool
+	mayRoute RouteCheck
 }
 
 func (d *Driver) newLauncher(framework string) *launcher {
@@ -62,8 +61,7 @@ func (d *Driver) newLauncher(framework string) *launcher {
 		loginURL:   strings.TrimSuffix(o.Framework.WebUI, "/") + api.RegistryLoginPath + "?ticket=",
 		tickets:    &d.tickets,
 
-		mayRoute:       o.MayRoute,
-		allowsUnlisted: o.AllowsUnlisted,
+		mayRoute: o.MayRoute,
 	}
 }
 

@@ -51,8 +51,6 @@ type Options struct {
 
 	// MayRoute, if not nil, restricts the labels that route traffic.
 	MayRoute RouteCheck
-	// AllowsUnlisted, if not nil, reports whether the tasks of routed services start unlisted; see package listing.
-	AllowsUnlisted func() bool
 
 	// Proof, if not nil, derives from a task's key the token with which its executor requests secrets.
 	Proof func(key string) string

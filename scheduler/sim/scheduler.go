@@ -168,8 +168,7 @@ func (s *schedulerProcess) campaign() bool {
 		})}
 	s.coverTakeover()
 	s.w.trace("scheduler %d leads at journal index %d, epoch %d", s.number, index, epoch)
-	s.step(core.Elected{Scheduler: fmt.Sprint("s", s.number), Incarnation: "siml"},
-		core.Features{Names: core.KnownFeatures()})
+	s.step(core.Elected{Scheduler: fmt.Sprint("s", s.number), Incarnation: "siml"})
 	if s.w.has(withBalancer) {
 		s.listUpstreams()
 	}

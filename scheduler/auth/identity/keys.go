@@ -56,8 +56,7 @@ type signer struct {
 func (i *Issuer) activeSigner(s State) (*signer, error) {
 	active := s.SigningKeys().Active()
 	if active == nil {
-		return nil, errors.New("there is no signing key yet: the leader creates one once it can read secrets.key " +
-			"and all schedulers are upgraded")
+		return nil, errors.New("there is no signing key yet: the leader creates one once it can read secrets.key")
 	}
 	if cached := i.signer.Load(); cached != nil && cached.id == active.Id {
 		return cached, nil

@@ -6,10 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// FeatureChecks means that a scheduler supports readiness checks, gRPC checks and checks of port numbers.
-const FeatureChecks = "checks"
-
-// NeedsChecks reports whether a scheduler or executor without FeatureChecks would ignore or misread a spec's checks.
+// NeedsChecks reports whether an executor without readiness checks would ignore or misread a spec's checks.
 func NeedsChecks(s *api.Spec) bool {
 	isNew := func(h *api.Health) bool { return h != nil && (h.GRPC != nil || h.PortNumber() != 0) }
 	return s.Ready.HasCheck() || isNew(s.Health) ||

@@ -9,8 +9,6 @@ import (
 // Cluster is the state that rules read.
 type Cluster interface {
 	Policy() *Policy
-	// HasFeature reports whether every live scheduler supports a feature.
-	HasFeature(name string) bool
 	// LacksContainerizer reports whether it is certain that no agent runs images with a containerizer.
 	LacksContainerizer(c api.Containerizer) bool
 	// MatchingAgents returns how many agents would get an instance of a per-agent service.

@@ -7,8 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// NeedsProcessSettings reports whether a scheduler or executor without FeatureProcessSettings would ignore part of a
-// spec.
+// NeedsProcessSettings reports whether an executor without process settings would ignore part of a spec.
 func NeedsProcessSettings(s *api.Spec) bool {
 	_, setsPort := s.Env["PORT"]
 	return len(s.Entrypoint)+len(s.DropCapabilities) > 0 || s.Workdir != "" || s.Init || setsPort ||

@@ -49,7 +49,6 @@ var rules = []rule{
 
 	{on: newSpec | Rollback, conflict: sameOwner},
 	{on: newSpec, conflict: sameKind},
-	{on: anySpec, conflict: supportedFeatures},
 	// A rollback ends an incident, so a quota does not stop it.
 	{on: newSpec | Run | Scale | BeginRollout, conflict: withinQuota},
 	{on: newSpec, conflict: maxWithinQuota},

@@ -25,7 +25,6 @@ import (
 // notify creates a notification for the events that emit creates for jobs of team web.
 func (w *world) notify(host string, change ...func(*record.Webhook)) (*consumer, string) {
 	w.Helper()
-	require.NoError(w, w.engine.Deliver(w.Context(), core.Features{Names: core.KnownFeatures()}))
 	slack := func(r *record.Webhook) { r.Format, r.Secrets = api.FormatSlack, nil }
 	return w.consumer(host), w.hook("http://"+host+"/services/secret",
 		append([]func(*record.Webhook){slack}, change...)...)

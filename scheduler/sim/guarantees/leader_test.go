@@ -59,7 +59,7 @@ func (w *world) elect() {
 	for _, t := range w.tasks {
 		t.announced = nil
 	}
-	w.send(core.Elected{Scheduler: "s", Incarnation: "test"}, core.Features{Names: core.KnownFeatures()},
+	w.send(core.Elected{Scheduler: "s", Incarnation: "test"},
 		core.Connecting{})
 	w.deliver()
 }

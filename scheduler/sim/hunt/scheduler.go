@@ -57,7 +57,7 @@ func (s *scheduler) failOver() {
 		}
 	}))
 	s.step("the first step of a leader", maxRequestStep, core.Elected{Scheduler: "s", Incarnation: "hunt"},
-		core.Features{Names: core.KnownFeatures()}, core.Connecting{})
+		core.Connecting{})
 	s.step("subscribing", maxStep, s.mesos.subscribe()...)
 }
 

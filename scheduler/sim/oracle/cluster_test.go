@@ -115,8 +115,7 @@ func (c *cluster) failOver() {
 		}
 	})
 	must(err)
-	c.step(core.Elected{Scheduler: "oracle", Incarnation: "i1", Secret: []byte("secret")},
-		core.Features{Names: core.KnownFeatures()})
+	c.step(core.Elected{Scheduler: "oracle", Incarnation: "i1", Secret: []byte("secret")})
 	c.step(core.Connecting{}, core.Subscribed{FrameworkID: "framework", Master: "master"})
 }
 

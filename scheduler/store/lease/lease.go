@@ -7,7 +7,6 @@ package lease
 
 import (
 	"context"
-	"slices"
 	"time"
 )
 
@@ -35,7 +34,7 @@ type Membership interface {
 type Member struct {
 	Address string // of its API
 	Version string // of the program; "" if unknown
-	// Features names the features it supports that some versions lack; nil if unknown.
+	// Features is read by leaders of 7f30900c, which use only what all members name; nil if unknown.
 	Features []string
 	// Index and Epoch identify the last journal entry in the state that the member serves.
 	Index, Epoch uint64
@@ -46,20 +45,6 @@ type Member struct {
 	History *uint64
 	// Candidate reports whether the member leads or is a candidate.
 	Candidate bool
-}
-
-// CommonFeatures returns the features that all members support, sorted. A leader may use only these. The result is
-// empty if there are no members or if one of them does not list its features.
-func CommonFeatures(members []Member) []string {
-	if len(members) == 0 {
-		return nil
-	}
-	all := slices.Clone(members[0].Features)
-	for _, m := range members[1:] {
-		all = slices.DeleteFunc(all, func(f string) bool { return !slices.Contains(m.Features, f) })
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
 }
 
 // Term is one period of leadership.

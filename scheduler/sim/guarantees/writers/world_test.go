@@ -109,7 +109,7 @@ func (w *world) elect() {
 		}
 	}))
 	w.hasOffer = false
-	w.send(core.Elected{Scheduler: "s", Incarnation: "test"}, core.Features{Names: core.KnownFeatures()},
+	w.send(core.Elected{Scheduler: "s", Incarnation: "test"},
 		core.Connecting{})
 	w.pass(0)
 	w.send(core.Subscribed{FrameworkID: "f", Master: "master:5050"},

@@ -2,7 +2,6 @@ package zk
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -75,38 +74,20 @@ func TestMembersPublishStatus(t *testing.T) {
 	awaitMembers(t, b, "c has gone", func(all []lease.Member) bool { return len(all) == 2 })
 }
 
-// A feature can be used only while every live scheduler supports it. A member znode that is missing or
-// unreadable counts as one without features.
-func TestAnOlderSchedulerTurnsFeaturesOff(t *testing.T) {
+// A candidate without a member znode is listed, and so is a member with fields of a later version.
+func TestMembersOfOtherVersions(t *testing.T) {
 	t.Parallel()
-	a := open(t, server.Chroot(t), Options{Address: "a:1", Features: []string{"x"}})
+	a := open(t, server.Chroot(t), Options{Address: "a:1"})
 	acquire(t, a)
-	usable := func(want ...string) {
-		t.Helper()
-		awaitMembers(t, a, fmt.Sprintf("usable are %v", want), func(all []lease.Member) bool {
-			return fmt.Sprint(lease.CommonFeatures(all)) == fmt.Sprint(want)
-		})
-	}
-	usable("x")
 	s, err := a.client.Session(t.Context())
 	require.NoError(t, err)
-	older, err := s.Create(electionNode+"/0011223344556677-", []byte("older:1"), zk.FlagEphemeral|zk.FlagSequence)
+	_, err = s.Create(electionNode+"/0011223344556677-", []byte("older:1"), zk.FlagEphemeral|zk.FlagSequence)
 	require.NoError(t, err)
-	usable()
+	_, err = s.Create(membersNode+"/8899aabbccddeeff", []byte(`{"address":"newer:1","more":{}}`), zk.FlagEphemeral)
+	require.NoError(t, err)
+	awaitMembers(t, a, "both are listed", func(all []lease.Member) bool { return len(all) == 3 })
 	all, _ := a.Members()
-	require.Equal(t, lease.Member{Address: "older:1", Candidate: true}, all[1])
-	require.NoError(t, s.Delete(older, -1))
-	usable("x")
-	unreadable, err := s.Create(membersNode+"/8899aabbccddeeff", []byte("\x01of a later day"), zk.FlagEphemeral)
-	require.NoError(t, err)
-	usable()
-	require.NoError(t, s.Delete(unreadable, -1))
-	usable("x")
-	_, err = s.Create(membersNode+"/8899aabbccddeeff", []byte(`{"address":"newer:1","features":["x","w"],"more":{}}`),
-		zk.FlagEphemeral)
-	require.NoError(t, err)
-	awaitMembers(t, a, "a newer one", func(all []lease.Member) bool { return len(all) == 2 })
-	usable("x")
+	require.Equal(t, []lease.Member{{Address: "older:1", Candidate: true}, {Address: "newer:1"}}, all[1:])
 }
 
 // A member rejoins after its znode was deleted or its session expired.
