@@ -55,9 +55,10 @@ type releasedNotes struct {
 type releasedState struct {
 	*testing.T
 	releasedNotes
-	dir    string
-	config *config.Server
-	url    string // of the scheduler, once it is started
+	release string // its commit
+	dir     string
+	config  *config.Server
+	url     string // of the scheduler, once it is started
 }
 
 // forEachArchive runs a test on the archives of all releases that have one of the suffixes.
@@ -82,6 +83,7 @@ func releasedArchives(t *testing.T, suffixes ...string) (all []string) {
 
 func unpackReleased(t *testing.T, archive string) *releasedState {
 	r := &releasedState{T: t, dir: t.TempDir()}
+	r.release, _, _ = strings.Cut(filepath.Base(archive), "-")
 	untarReleased(t, archive, r.dir)
 	notes, err := os.ReadFile(r.path("notes.json"))
 	require.NoError(t, err)

@@ -101,6 +101,27 @@ func factsOf(t *testing.T, responses map[string]any) facts {
 	return all
 }
 
+// releasedFacts returns the facts that the release has reported, in today's terms.
+func (r *releasedState) releasedFacts() facts {
+	all := factsOf(r.T, r.Responses)
+	if r.release != "19a368b" {
+		return all
+	}
+	for name, value := range all {
+		// It also calls a task skipped if a task that it needs has failed, which happens only to publish.
+		if task, ok := strings.CutSuffix(name, ".state"); ok && value == "skipped" && all[task+".name"] == "publish" {
+			all[name] = "upstream_failed"
+		}
+		// It shows the defaults for a process in the spec of a workflow, which has none. They are not stored.
+		for _, section := range []string{".logs.", ".stop."} {
+			if spec, _, ok := strings.Cut(name, section); ok && all[spec+".kind"] == "workflow" {
+				delete(all, name)
+			}
+		}
+	}
+	return all
+}
+
 func itemsOf(response any) (items []map[string]any) {
 	page, _ := response.(map[string]any)
 	list, _ := page["items"].([]any)

@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -51,7 +53,8 @@ func TestReleased_StateOpens(t *testing.T) {
 		before := r.readJournal()
 		stop := r.lead()
 		r.checkRepeatedRequest()
-		assert.Empty(r, factsOf(r.T, r.Responses).differences(factsOf(r.T, r.currentResponses())))
+		r.waitForRepository()
+		assert.Empty(r, r.releasedFacts().differences(factsOf(r.T, r.currentResponses())))
 		r.checkTokens()
 		r.checkInterruptedWork()
 		r.checkUsageIsRecorded()
@@ -75,12 +78,12 @@ func TestReleased_BackupIsRestored(t *testing.T) {
 
 		stop := r.lead()
 		r.checkRepeatedRequest()
+		r.waitForRepository()
 		responses := r.currentResponses()
 		// A restore gives pending tasks new IDs, and cancels the runs of workflows that have a teardown.
 		changed := slices.Concat(pendingTaskIDs(r.Responses), pendingTaskIDs(responses), []string{withTeardown})
 		require.Len(r, pendingTaskIDs(responses), len(pendingTaskIDs(r.Responses)))
-		assert.Empty(r, factsOf(r.T, r.Responses).without(changed...).
-			differences(factsOf(r.T, responses).without(changed...)))
+		assert.Empty(r, r.releasedFacts().without(changed...).differences(factsOf(r.T, responses).without(changed...)))
 		r.checkTokens()
 		if state.Get(record.KeySuspect) == nil { // else the backup only shows a slow step, which is no failure
 			r.checkInterruptedWork()
@@ -125,14 +128,36 @@ func (r *releasedState) checkRepeatedRequest() {
 	assert.True(r, slices.Equal(first.Response.Runs, response.Runs), "the repeated request names other runs")
 }
 
+// waitForRepository waits until this version has compared the Git repository with its job, which must not redeploy it.
+func (r *releasedState) waitForRepository() {
+	if r.config.Repositories.File == "" {
+		return
+	}
+	bubble.Eventually(r, "the repository is checked", func() bool {
+		var repository struct {
+			CheckedAt time.Time `json:"checked_at"`
+			Jobs      []struct{ Sync string }
+		}
+		require.NoError(r, r.send(r.request(http.MethodGet, "/v1/repositories/jobs", ""), &repository))
+		return repository.CheckedAt.After(r.At) && len(repository.Jobs) == 1 && repository.Jobs[0].Sync == "synced"
+	})
+}
+
+// checkTokens checks that only the valid token authenticates, and that it sees only the history of its team, web.
 func (r *releasedState) checkTokens() {
 	for token, isValid := range r.Tokens {
-		req := r.request(http.MethodGet, "/v1/whoami", "")
-		req.Header.Set("Authorization", "Bearer "+token)
-		if err := r.send(req, new(any)); isValid {
-			assert.NoError(r, err)
-		} else {
-			assert.ErrorContains(r, err, "401")
+		for _, kind := range []string{"tasks", "deploys", "events"} {
+			req := r.request(http.MethodGet, "/v1/history/"+kind+"?limit=1000", "")
+			req.Header.Set("Authorization", "Bearer "+token)
+			var page json.RawMessage
+			err := r.send(req, &page)
+			if !isValid {
+				assert.ErrorContains(r, err, "401")
+				continue
+			}
+			require.NoError(r, err)
+			assert.Contains(r, string(page), "web/prod/shop", kind)
+			assert.NotRegexp(r, `\b(etl|app|data|store|git)/prod/`, string(page), kind)
 		}
 	}
 }

@@ -107,7 +107,8 @@ class Cluster:
     def deploy(self, spec, message="first", until="succeeded"):
         """Deploys a job, and waits until the deploy is in a state."""
         path = f"/v1/jobs/{spec['job']}/deploys"
-        self.post(path, {"spec": spec, "author": "ann", "message": message, "links": {"ci": "https://ci.example.com/7"}})
+        links = {"ci": "https://ci.example.com/7"}
+        self.post(path, {"spec": spec, "author": "ann", "message": message, "links": links})
         number = max(deploy["number"] for deploy in self.items(path) if deploy.get("message") == message)
         self.wait_for_state(f"{path}/{number}", until)
 

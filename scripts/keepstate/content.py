@@ -28,7 +28,8 @@ def fill(c):
         "webhooks-retry-for": "1s",
     })
     notes = {"tokens": add_tokens(c), "secrets": add_secrets(c)}
-    for add in (add_webhooks, add_services, add_groups, add_volumes, add_identities, add_runs, add_workflows):
+    for add in (add_webhooks, add_services, add_redeployed_service, add_groups, add_volumes, add_identities, add_runs,
+                add_workflows):
         add(c)
     notes["repeatable"] = add_repeatable_request(c)
     add_limits(c)
@@ -105,6 +106,19 @@ def add_services(c):
     c.request("DELETE", "/v1/jobs/web/test/removed")
     if c.has_field("balancer"):
         c.deploy(service("web/prod/balanced", ports=["http"], balancer={"groups": ["main"], "path": "/shop"}))
+
+
+def add_redeployed_service(c):
+    """Adds a service with many fields that have defaults, and a deploy of each kind."""
+    sidecars = {"sidecars": [{"name": "shipper", "command": SLEEP}]} if c.has_field("sidecars") else {}
+    spec = service("web/prod/search", artifacts=[{"uri": "file:///bin/sh", "name": "shell"}],
+                   health={"command": {"command": "true"}}, **sidecars)
+    del spec["ready"]
+    c.deploy(spec)
+    c.deploy({**spec, "env": {"VERSION": "2"}}, "second")
+    for number, kind in ((3, "rollback"), (4, "bounce")):
+        c.post(f"/v1/jobs/web/prod/search/{kind}", {"message": kind})
+        c.wait_for_state(f"/v1/jobs/web/prod/search/deploys/{number}", "succeeded")
 
 
 def wait_for_promotion(c, job):
