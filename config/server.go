@@ -110,6 +110,7 @@ type Journal struct {
 	URL            string       `yaml:"url" default:"file:///var/lib/perigee/journal" help:"Where the state is stored: file:///directory for a single scheduler; zk://host:2181,host:2181,host:2181/path for several schedulers that share a ZooKeeper ensemble."`
 	Credentials    string       `yaml:"credentials" secret:"true" unset:"none" help:"ZooKeeper credentials that protect the znodes, as user:password; the same on all schedulers. Set them in the file or the environment: other users of the machine can see flags."`
 	SessionTimeout api.Duration `yaml:"session_timeout" default:"6s" help:"ZooKeeper session timeout: how long the leader may lose contact before a standby takes over."`
+	BackupDir      string       `yaml:"backup_dir" unset:"the directory of the SQLite history, or else the one that contains the journal's directory, or else /var/lib/perigee" help:"Directory in which the first leader of a new release saves a backup, before it upgrades the journal."`
 	TLS            ZooKeeperTLS `yaml:"tls"`
 }
 
@@ -315,6 +316,21 @@ func (s *Server) HistoryURL() string {
 		return "sqlite:///var/lib/perigee/history.db"
 	}
 	return (&url.URL{Scheme: "sqlite", Path: filepath.Clean(s.Journal.Dir()) + "-history.db"}).String()
+}
+
+// BackupDir returns the directory for the backup before an upgrade. By default, it is one that the scheduler writes to
+// anyway.
+func (s *Server) BackupDir() string {
+	if s.Journal.BackupDir != "" {
+		return s.Journal.BackupDir
+	}
+	if history, err := url.Parse(s.HistoryURL()); err == nil && history.Scheme == "sqlite" {
+		return filepath.Dir(history.Path)
+	}
+	if _, _, inZooKeeper := s.Journal.ZooKeeper(); inZooKeeper {
+		return "/var/lib/perigee"
+	}
+	return filepath.Dir(filepath.Clean(s.Journal.Dir()))
 }
 
 // IsLoopback reports whether the API only accepts connections from this machine.

@@ -65,7 +65,6 @@ type version struct {
 	index  uint64
 	epoch  *epoch
 	record proto.Message
-	value  []byte
 }
 
 // group is a set of records that were written together.
@@ -151,13 +150,18 @@ func (c *journalReader) addEntry(path string, text []byte, at time.Time) {
 	c.open = nil
 }
 
+// layoutMarkPrefix begins the key of the put that shuts out earlier releases.
+const layoutMarkPrefix = "job/ - "
+
 func decodeEntry(text []byte) (*record.Entry, error) {
 	if len(text) < 4 ||
 		crc32.Checksum(text[4:], crc32.MakeTable(crc32.Castagnoli)) != binary.LittleEndian.Uint32(text) {
 		return nil, errors.New("its checksum is wrong")
 	}
 	e := new(record.Entry)
-	return e, proto.Unmarshal(text[4:], e)
+	err := proto.Unmarshal(text[4:], e)
+	e.Puts = slices.DeleteFunc(e.Puts, func(p *record.Put) bool { return strings.HasPrefix(p.Key, layoutMarkPrefix) })
+	return e, err
 }
 
 // isOnlySuspect reports whether a group only writes or deletes the watchdog's suspect record. A leader whose load is
@@ -187,7 +191,7 @@ func (c *journalReader) apply(entries []entry) {
 				c.fail("entry %d: %v", e.Index, err)
 				continue
 			}
-			c.history[p.Key] = append(c.history[p.Key], version{last.at, e.Index, ep, m, p.Value})
+			c.history[p.Key] = append(c.history[p.Key], version{last.at, e.Index, ep, m})
 			g.puts[p.Key] = m
 		}
 		for _, key := range e.Deletes {

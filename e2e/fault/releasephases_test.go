@@ -74,7 +74,7 @@ func TestInstanceRecords_DeploysFinishAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	released, err := program.Release("../..", withoutInstanceRecords, releaseDir())
 	require.NoError(t, err)
-	finishDeploysOf(t, released, (*world).upgradeAll)
+	finishDeploysOf(t, released, (*world).upgradeStopped)
 }
 
 func TestInstanceRecords_DeploysFinishAfterARestore(t *testing.T) {
@@ -87,23 +87,55 @@ func TestInstanceRecords_DeploysFinishAfterARestore(t *testing.T) {
 
 func (w *world) upgradeAll() { w.rollTo(built.perigee, w.schedulers...) }
 
+// upgradeStopped upgrades from a release before the last one, which has to stop first.
+func (w *world) upgradeStopped() {
+	w.requireRefusal(w.schedulers[0], built.perigee, "older than the previous release")
+	for _, s := range w.schedulers[1:] {
+		s.end(syscall.SIGTERM)
+	}
+	w.startAll(built.perigee)
+}
+
 // upgradeByRestore lets this version restore a backup that the schedulers' version has made.
 func (w *world) upgradeByRestore() {
-	leader, dir := w.leader(), w.TempDir()
-	require.NoError(w, program.Command(dir, nil, leader.binary, "state", "backup", "backup", "--api", leader.url))
+	leader, backup := w.leader(), filepath.Join(w.TempDir(), "backup")
+	require.NoError(w, program.Command(".", nil, leader.binary, "state", "backup", backup, "--api", leader.url))
 	for _, s := range w.schedulers {
 		s.end(syscall.SIGTERM)
 	}
-	restore := []string{"state", "restore", "backup", "--replace", "--yes"}
+	w.restore(built.perigee, backup, "--replace")
+	w.startAll(built.perigee)
+}
+
+// restore restores a backup into the schedulers' journal.
+func (w *world) restore(binary, backup string, flags ...string) {
+	w.Helper()
+	args, settings := append([]string{"state", "restore", backup, "--yes"}, flags...), w.schedulers[0].args
 	for _, flag := range []string{"--config", "--cluster", "--mesos-master", "--journal-url", "--journal-credentials"} {
-		restore = append(restore, flag, leader.args[slices.Index(leader.args, flag)+1])
+		args = append(args, flag, settings[slices.Index(settings, flag)+1])
 	}
-	require.NoError(w, program.Command(dir, nil, built.perigee, restore...))
+	require.NoError(w, program.Command(".", nil, binary, args...))
+}
+
+func (w *world) startAll(binary string) {
+	w.Helper()
 	for _, s := range w.schedulers {
-		s.binary = built.perigee
+		s.binary = binary
 		s.start()
 	}
 	w.awaitLeader(nil)
+}
+
+// beginHeld deploys a service, and holds its second deploy.
+func (w *world) beginHeld(held heldDeploy) *heldService {
+	w.Helper()
+	s := &heldService{w: w, heldDeploy: held, job: "phases/prod/" + held.name,
+		flags: filepath.Join(effectsDir(), program.UniqueName("flags"))}
+	require.NoError(w, os.Mkdir(s.flags, 0o755))
+	s.deploy(1)
+	w.awaitDeployed(s.job, 1)
+	s.enter(s)
+	return s
 }
 
 // finishDeploysOf lets a release begin a deploy for each phase, and finishes them after an upgrade.
@@ -114,13 +146,7 @@ func finishDeploysOf(t *testing.T, released string, upgrade func(*world)) {
 	w.stopWrites()
 	var services []*heldService
 	for _, held := range heldDeploys(gate.URL) {
-		s := &heldService{w: w, heldDeploy: held, job: "phases/prod/" + held.name,
-			flags: filepath.Join(effectsDir(), program.UniqueName("flags"))}
-		require.NoError(t, os.Mkdir(s.flags, 0o755))
-		s.deploy(1)
-		w.awaitDeployed(s.job, 1)
-		s.enter(s)
-		services = append(services, s)
+		services = append(services, w.beginHeld(held))
 	}
 	before := map[string][]string{}
 	for _, s := range services {

@@ -318,6 +318,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		QueryGates:     p.gates.Enqueue,
 		Balance:        p.balancers.Change,
 		Preflight:      p.preflights.enqueue,
+		BeforeUpgrade:  p.backUpBeforeUpgrade,
 		BeforeStepDown: p.saveBeforeStepDown,
 		OnStandby:      p.OnStandby,
 		OnPreloaded:    p.OnPreloaded,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/build"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/storage"
 )
 
@@ -32,7 +33,7 @@ func (p *process) openJournal(ctx context.Context) (err error) {
 		return err
 	}
 	p.journal = j
-	return nil
+	return p.prepareUpgrade(ctx, j)
 }
 
 // openLease joins the leader election. From here on this scheduler's status is published to the others,
@@ -44,7 +45,7 @@ func (p *process) openLease() (err error) {
 	p.lease, err = p.storage.Lease(storage.LeaseOptions{Address: p.url, Version: build.Version,
 		Features: announcedFeatures,
 		Position: p.journalPosition, HistoryIndex: p.historyProgress, RefreshInterval: publishInterval, Now: p.Now,
-		Logger: p.Log.With("part", "lease")})
+		RecordVersion: record.Version, Logger: p.Log.With("part", "lease")})
 	return err
 }
 

@@ -70,6 +70,9 @@ type Options struct {
 	Trust func() api.Trust
 	// Features is what this scheduler announces; see lease.Member.
 	Features []string
+	// BeforeUpgrade, if not nil, is called before a leader raises the layout of an earlier release's journal. Nobody
+	// can write meanwhile. If it fails, so does the leadership, and the journal stays as it was.
+	BeforeUpgrade func(ctx context.Context) error
 	// BeforeStepDown, if not nil, is called before this scheduler steps down, while it can still write, so that it can
 	// save pending state.
 	BeforeStepDown func(ctx context.Context)

@@ -112,6 +112,9 @@ func (l *leadership) run(ctx context.Context) error {
 		if err := l.readJournal(groupCtx); err != nil {
 			return err
 		}
+		if err := l.upgradeJournal(groupCtx); err != nil {
+			return err
+		}
 		group.Go(func() error { return l.compactLoop(groupCtx) })
 		return l.supervise(groupCtx, w)
 	})

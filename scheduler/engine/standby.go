@@ -192,11 +192,13 @@ func (e *Engine) release(ctx context.Context, term lease.Term) {
 // isPermanent reports whether an error would persist after a retry.
 func isPermanent(err error) bool {
 	var corrupt *journal.CorruptError
+	var newer *journal.LayoutError
 	var unreadable *unreadableError
 	var driver *driverError
 	var failed *failure // one that the leadership could not recover from
-	return errors.As(err, &corrupt) || errors.As(err, &unreadable) || errors.As(err, &driver) ||
-		errors.As(err, &failed) || errors.Is(err, journal.ErrRejected) || errors.Is(err, journal.ErrClosed)
+	return errors.As(err, &corrupt) || errors.As(err, &newer) || errors.As(err, &unreadable) ||
+		errors.As(err, &driver) || errors.As(err, &failed) ||
+		errors.Is(err, journal.ErrRejected) || errors.Is(err, journal.ErrClosed)
 }
 
 // StepDown ends this scheduler's leadership and returns when another can lead. This scheduler then stands

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 )
 
@@ -40,7 +41,8 @@ func (s backupHandlers) backupState(ctx context.Context, v *engine.View, in *Rea
 	h := backup.Header{
 		Cluster: s.Cluster, Incarnation: cluster.Incarnation, Framework: cluster.FrameworkId,
 		Index: v.Index, Epoch: v.Epoch,
-		At: time.Now().UTC(), Program: s.Version, Records: backup.CountKinds(v.Keys()),
+		RecordVersion: record.Version, // a view has today's form of each record, even while an older scheduler leads
+		At:            time.Now().UTC(), Program: s.Version, Records: backup.CountKinds(v.Keys()),
 	}
 	c := callerOf(ctx)
 	s.Log.Info("backup started", "by", c.Name, "from", c.from) // changes nothing, so the audit log has no entry

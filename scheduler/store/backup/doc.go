@@ -12,9 +12,9 @@
 // A backup contains the secrets stored in records: webhook secrets, token hashes and run parameters. Files are readable
 // only by their owner (mode 0600). Protect them like the journal.
 //
-// # The format, version 1.0
+// # The format, versions 1.0 and 2.0
 //
-// Integers are little endian. The file begins with
+// The two differ only in the version of their records. Integers are little endian. The file begins with
 //
 //	 0  "PERIGBAK"
 //	 8  version: the major number, 2 bytes, and the minor one, 2 bytes

@@ -16,8 +16,8 @@ type Version struct{ Major, Minor uint16 }
 
 func (v Version) String() string { return fmt.Sprintf("%d.%d", v.Major, v.Minor) }
 
-// Current is the version that Write uses, and the newest that can be read.
-var Current = Version{Major: 1, Minor: 0}
+// Current is the newest version that can be read.
+var Current = Version{Major: 2, Minor: 0}
 
 const (
 	magic              = "PERIGBAK"
@@ -63,7 +63,13 @@ type Header struct {
 	Program string    `json:"program"`
 	// Records is the number of records by kind, which is the first part of a key.
 	Records map[string]uint64 `json:"records"`
+	// RecordVersion is the record.Version of the records; 0 for those of releases up to 7f30900c.
+	RecordVersion uint32 `json:"record_version,omitempty"`
 }
+
+// format returns the version of a file with this header. The major number rises with the records' version, so a release
+// restores its own state, whoever has saved it, and refuses any later one.
+func (h Header) format() Version { return Version{Major: 1 + uint16(h.RecordVersion)} }
 
 // Trailer ends a backup and shows that it is complete.
 type Trailer struct {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // sample returns records for several chunks, one of them of an unknown kind.
@@ -216,10 +218,10 @@ func TestNotABackup(t *testing.T) {
 func TestNewerVersion(t *testing.T) {
 	t.Parallel()
 	b, _, _ := writeSample(t, 10)
-	newer := append(fileHead(Version{Major: 2, Minor: 1}), b[headBytes:]...)
+	newer := append(fileHead(Version{Major: 3, Minor: 1}), b[headBytes:]...)
 	err := readAll(newer)
-	require.Equal(t, &VersionError{Found: Version{2, 1}, Supported: Current}, err)
-	require.ErrorContains(t, err, "has format 2.1, and this Perigee reads up to 1.x")
+	require.Equal(t, &VersionError{Found: Version{3, 1}, Supported: Current}, err)
+	require.ErrorContains(t, err, "has format 3.1, and this Perigee reads up to 2.x")
 	require.ErrorContains(t, readAll(append(fileHead(Version{Major: 3}), "nothing that this version knows"...)),
 		"has format 3.0")
 }
@@ -267,3 +269,13 @@ func TestWriteRejectsInvalidInput(t *testing.T) {
 type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, fmt.Errorf("no space left on device") }
+
+func TestFormatFollowsTheRecords(t *testing.T) {
+	t.Parallel()
+	for records, want := range map[uint32]Version{0: {Major: 1}, record.Version: Current} {
+		var file bytes.Buffer
+		_, err := Write(&file, Header{RecordVersion: records}, func(func(string, []byte) bool) {})
+		require.NoError(t, err)
+		require.Equal(t, fileHead(want), file.Bytes()[:headBytes])
+	}
+}

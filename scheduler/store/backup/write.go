@@ -31,7 +31,7 @@ func CountKinds(keys iter.Seq[string]) map[string]uint64 {
 // retain a value after the iteration that yields it.
 func Write(out io.Writer, h Header, records iter.Seq2[string, []byte]) (Trailer, error) {
 	w := &writer{out: out, sum: sha256.New(), compressor: newCompressor()}
-	if err := w.write(fileHead(Current)); err != nil {
+	if err := w.write(fileHead(h.format())); err != nil {
 		return Trailer{}, err
 	}
 	if err := w.writeJSON(headerChunk, h); err != nil {

@@ -34,6 +34,18 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("journal is corrupt: %s at offset %d: %s", e.File, e.Offset, e.Reason)
 }
 
+// LayoutError means that a newer release has upgraded the journal.
+type LayoutError struct {
+	Where            string // path of the file or znode
+	Found, Supported int
+}
+
+func (e *LayoutError) Error() string {
+	return fmt.Sprintf("%s: the journal was written by a newer Perigee (layout %d, this version reads up to %d): "+
+		"use that version, or restore the backup from before its upgrade into a new journal",
+		e.Where, e.Found, e.Supported)
+}
+
 // UnfinishedError means that a restore did not finish. The journal may hold only part of the backup or
 // some of the earlier content.
 type UnfinishedError struct{ Where string }

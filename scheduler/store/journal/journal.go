@@ -81,6 +81,19 @@ type Follower interface {
 	Follow(ctx context.Context, apply Applier) error
 }
 
+// Upgrader is a Journal that an earlier release may have created. Its layout changes only in Upgrade, so that release
+// can open it until then.
+type Upgrader interface {
+	Journal
+
+	// IsOutdated reports whether the journal has the layout of an earlier release.
+	IsOutdated(ctx context.Context) (bool, error)
+
+	// Upgrade raises the layout, for good: earlier releases then refuse the journal, even if they have it open. Call it
+	// after Lead, and before Append and Compact. After an error, only Lead and Close may follow.
+	Upgrade(ctx context.Context) error
+}
+
 // Restorer is a Journal whose whole content can be replaced. Call Erase, Lead, Append for each group, and
 // Finish. From Erase to Finish only another restore can open the journal: for all others, Open and Lead
 // return *UnfinishedError.
@@ -88,7 +101,7 @@ type Restorer interface {
 	Journal
 
 	// Erase marks the journal as being restored and deletes its content. Earlier writers can no longer
-	// append. Erase may be repeated.
+	// append, and the journal has the current layout. Erase may be repeated.
 	Erase(ctx context.Context) error
 
 	// Finish removes the mark. The journal now consists of what was appended since Erase.

@@ -36,6 +36,8 @@ type Member struct {
 	Version string // of the program; "" if unknown
 	// Features is read by leaders of 7f30900c, which use only what all members name; nil if unknown.
 	Features []string
+	// RecordVersion is the record.Version that it writes; 0 for releases up to 7f30900c.
+	RecordVersion uint32
 	// Index and Epoch identify the last journal entry in the state that the member serves.
 	Index, Epoch uint64
 	// Skew is how far the storage's clock is ahead of its own; nil if unknown.

@@ -98,6 +98,7 @@ const (
 // Journal is an open journal. A journal in ZooKeeper is also a journal.Follower.
 type Journal interface {
 	journal.Restorer
+	journal.Upgrader
 	// Read replays everything durable to apply, as Lead does, but changes nothing.
 	Read(ctx context.Context, apply journal.Applier) error
 }

@@ -54,6 +54,7 @@ func (s *State) Header(cluster, program string, at time.Time) backup.Header {
 	}
 	if c := s.Cluster(); c != nil {
 		h.Incarnation, h.Framework = c.Incarnation, c.FrameworkId
+		h.RecordVersion = c.RecordVersion
 	}
 	return h
 }

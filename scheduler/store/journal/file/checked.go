@@ -18,33 +18,6 @@ const (
 	markFile     = "acknowledged"
 )
 
-// layoutVersion is the version of the whole directory format. A scheduler can open its own layout and older ones.
-const layoutVersion = 1
-
-const layoutFormat = "perigee journal, layout %d\n"
-
-// checkLayout reports whether dir holds a journal. It returns an error if only a newer version can read it.
-func checkLayout(dir string) (exists bool, err error) {
-	path := filepath.Join(dir, layoutFile)
-	b, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	var found int
-	if _, err := fmt.Sscanf(string(b), layoutFormat, &found); err != nil || found < 1 {
-		return false, corruptf(path, 0, "does not say which layout the journal has")
-	}
-	if found > layoutVersion {
-		return false, fmt.Errorf("%s: the journal was written by a newer Perigee (layout %d, "+
-			"this version reads up to %d): use that version, or restore a backup made by this one",
-			path, found, layoutVersion)
-	}
-	return true, nil
-}
-
 const checksumFormat = "crc32c %08x\n"
 
 // writeChecked atomically writes body to path, followed by a checksum line.

@@ -289,9 +289,9 @@ func TestNewerLayoutIsRejected(t *testing.T) {
 	j, _ := lead(t, dir, Options{disk: noSyncDisk{}})
 	require.NoError(t, j.Close())
 	files := readDirFiles(t, dir)
-	at, _, err := leadOn(t, files, layoutFile, []byte("perigee journal, layout 2\n"))
+	at, _, err := leadOn(t, files, layoutFile, []byte("perigee journal, layout 3\n"))
 	require.ErrorContains(t, err,
 		filepath.Join(at, layoutFile)+
-			": the journal was written by a newer Perigee (layout 2, this version reads up to 1)")
-	require.Equal(t, "perigee journal, layout 2\n", string(readDirFiles(t, at)[layoutFile]), "it is left alone")
+			": the journal was written by a newer Perigee (layout 3, this version reads up to 2)")
+	require.Equal(t, "perigee journal, layout 3\n", string(readDirFiles(t, at)[layoutFile]), "it is left alone")
 }

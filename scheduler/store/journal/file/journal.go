@@ -154,7 +154,7 @@ func (j *Journal) create() error {
 	if err := syncAncestors(j.disk, j.dir); err != nil {
 		return err
 	}
-	return writeAtomic(j.disk, filepath.Join(j.dir, layoutFile), fmt.Appendf(nil, layoutFormat, layoutVersion))
+	return j.writeLayout()
 }
 
 // Stat implements journal.Journal.

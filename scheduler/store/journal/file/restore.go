@@ -69,6 +69,9 @@ func (j *Journal) erase() error {
 	if !exists {
 		return j.create()
 	}
+	if err := j.writeLayout(); err != nil {
+		return err
+	}
 	if err := (manifest{}).write(j.disk, j.dir); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // A segment is one file of the log: a header followed by frames without gaps.
 //
 //	 0  "PERIGLOG"
-//	 8  layout, 4 bytes
+//	 8  fileVersion, 4 bytes
 //	12  salt, 4 bytes
 //	16  number of the segment, 8 bytes
 //	24  index of its first entry, 8 bytes
@@ -53,7 +53,7 @@ func createSegment(d disk, dir string, number, base uint64) (*segment, handle, e
 func (s *segment) header() []byte {
 	b := make([]byte, segmentHeaderBytes)
 	copy(b, segmentMagic)
-	binary.LittleEndian.PutUint32(b[8:], layoutVersion)
+	binary.LittleEndian.PutUint32(b[8:], fileVersion)
 	binary.LittleEndian.PutUint32(b[12:], s.salt)
 	binary.LittleEndian.PutUint64(b[16:], s.number)
 	binary.LittleEndian.PutUint64(b[24:], s.base)

@@ -17,7 +17,7 @@ import (
 // A snapshot file is a header followed by blocks of whole records.
 //
 //	 0  "PERIGSNP"
-//	 8  layout, 4 bytes
+//	 8  fileVersion, 4 bytes
 //	12  salt, 4 bytes
 //	16  index of the last entry it includes, 8 bytes
 //	24  CRC-32C of the 24 bytes before, 4 bytes
@@ -74,7 +74,7 @@ func writeSnapshot(ctx context.Context, d disk, dir string, src journal.Source) 
 func (w *snapshotWriter) write(ctx context.Context, src journal.Source) error {
 	header := make([]byte, snapshotHeaderBytes)
 	copy(header, snapshotMagic)
-	binary.LittleEndian.PutUint32(header[8:], layoutVersion)
+	binary.LittleEndian.PutUint32(header[8:], fileVersion)
 	binary.LittleEndian.PutUint32(header[12:], w.salt)
 	binary.LittleEndian.PutUint64(header[16:], w.ref.Index)
 	binary.LittleEndian.PutUint32(header[24:], checksum(0, header[:24]))

@@ -80,7 +80,7 @@ func TestAnEpochThatWasSetBackIsRaisedAboveTheLog(t *testing.T) {
 	for range 3 {
 		fill(t, j, lead(t, j), 1)
 	}
-	_, err := sessionOf(t, client).Set(epochNode, encodeEpoch(0), -1)
+	_, err := sessionOf(t, client).Set(epochNode, encodeEpoch(0, layoutVersion), -1)
 	require.NoError(t, err)
 	require.Equal(t, journal.Position{Epoch: 4, Index: 4}, lead(t, openOn(t, client)))
 }
@@ -96,10 +96,10 @@ func TestOpenErrors(t *testing.T) {
 	_, err = Open(t.Context(), client, Options{})
 	require.ErrorContains(t, err, "the cluster's name is not given")
 	s := sessionOf(t, client)
-	_, err = s.Set(layoutNode, fmt.Appendf(nil, layoutFormat, 3), -1)
+	_, err = s.Set(layoutNode, fmt.Appendf(nil, layoutFormat, 4), -1)
 	require.NoError(t, err)
 	_, err = Open(t.Context(), client, Options{Cluster: "test"})
-	require.ErrorContains(t, err, "written by a newer Perigee (layout 3, this version reads up to 2)")
+	require.ErrorContains(t, err, "written by a newer Perigee (layout 4, this version reads up to 3)")
 
 	other := connect(t, server.Chroot(t))
 	require.NoError(t, other.MakeChroot(t.Context()))

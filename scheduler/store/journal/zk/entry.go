@@ -10,7 +10,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
 
-// An entry's znode holds the CRC-32C of the encoded entry (4 bytes, little endian), and then the entry.
+// An entry's znode holds the CRC-32C of the encoded entry (4 bytes, little endian), and then the entry, which
+// ends in layoutMark.
 const entryHeaderBytes = 4
 
 // encodeEntry encodes an entry. It overwrites buf, if that is large enough.
@@ -19,11 +20,12 @@ func encodeEntry(buf []byte, e *record.Entry) ([]byte, error) {
 	if err := journal.CheckSize(e.GetIndex(), size); err != nil {
 		return nil, err
 	}
-	b := slices.Grow(buf[:0], entryHeaderBytes+size)[:entryHeaderBytes]
+	b := slices.Grow(buf[:0], entryHeaderBytes+size+len(encodedLayoutMark))[:entryHeaderBytes]
 	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, e)
 	if err != nil {
 		return nil, journal.Rejected("encode entry %d: %v", e.GetIndex(), err)
 	}
+	b = append(b, encodedLayoutMark...)
 	binary.LittleEndian.PutUint32(b, checksum(b[entryHeaderBytes:]))
 	return b, nil
 }
@@ -39,5 +41,6 @@ func decodeEntry(path string, index uint64, b []byte) (*record.Entry, error) {
 	if e.GetIndex() != index {
 		return nil, corruptf(path, "the entry has index %d", e.GetIndex())
 	}
+	dropLayoutMark(e)
 	return e, nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"strconv"
 	"strings"
 
 	zklib "github.com/go-zookeeper/zk"
@@ -28,20 +27,6 @@ const (
 	membersNode  = "members"  // belongs to lease/zk
 )
 
-// Versions of the whole znode format. A journal has the oldest one that describes it, so that older schedulers can
-// open it.
-const (
-	layoutPlain     = 1
-	layoutWithParts = 2
-	layoutVersion   = layoutWithParts // the newest that this scheduler can open
-)
-
-const layoutFormat = "perigee journal, layout %d\n"
-
-func setLayout(version int) zookeeper.Op {
-	return zookeeper.Set(layoutNode, fmt.Appendf(nil, layoutFormat, version), -1)
-}
-
 func logPath(index uint64) string { return fmt.Sprintf("%s/%010d", logNode, index) }
 
 func snapshotPath(name string) string { return snapshotNode + "/" + name }
@@ -58,7 +43,7 @@ func checkOrCreate(s session, o Options) (created bool, err error) {
 	for {
 		b, _, err := s.Get(layoutNode)
 		if err == nil {
-			if err := checkLayout(s.Path(layoutNode), b); err != nil {
+			if _, err := parseLayout(s.Path(layoutNode), b); err != nil {
 				return false, err
 			}
 			if err := checkCluster(s, o.Cluster); err != nil {
@@ -112,19 +97,6 @@ func (e *MissingError) Error() string {
 		near = "there is a journal nearby, in " + english.List(e.Near, 10)
 	}
 	return fmt.Sprintf("%s %s; %s", e.Path, status, near)
-}
-
-func checkLayout(path string, b []byte) error {
-	var found int
-	if _, err := fmt.Sscanf(string(b), layoutFormat, &found); err != nil || found < 1 {
-		return corruptf(path, "has no valid layout number")
-	}
-	if found > layoutVersion {
-		return fmt.Errorf("%s: the journal was written by a newer Perigee (layout %d, this version reads up to %d): "+
-			"use that version, or restore a backup made by this one",
-			path, found, layoutVersion)
-	}
-	return nil
 }
 
 func checkCluster(s session, cluster string) error {
@@ -186,9 +158,9 @@ func create(s session, o Options) error {
 		return err
 	}
 	ops := []zookeeper.Op{
-		zookeeper.Create(layoutNode, fmt.Appendf(nil, layoutFormat, layoutPlain)),
+		zookeeper.Create(layoutNode, fmt.Appendf(nil, layoutFormat, layoutVersion)),
 		zookeeper.Create(clusterNode, []byte(o.Cluster+"\n")),
-		zookeeper.Create(epochNode, encodeEpoch(0)),
+		zookeeper.Create(epochNode, encodeEpoch(0, layoutVersion)),
 		zookeeper.Create(manifestNode, m),
 		zookeeper.Create(logNode, nil),
 		zookeeper.Create(snapshotNode, nil),
@@ -200,22 +172,6 @@ func create(s session, o Options) error {
 		return fmt.Errorf("create a journal in %s: %w", s.Path(""), err)
 	}
 	return nil
-}
-
-func encodeEpoch(epoch uint64) []byte { return strconv.AppendUint(nil, epoch, 10) }
-
-func readEpoch(s session) (epoch uint64, version int32, err error) {
-	b, stat, err := s.Get(epochNode)
-	if errors.Is(err, zklib.ErrNoNode) {
-		return 0, 0, corruptf(s.Path(epochNode), "the znode is missing")
-	}
-	if err != nil {
-		return 0, 0, fmt.Errorf("read %s: %w", s.Path(epochNode), err)
-	}
-	if epoch, err = strconv.ParseUint(string(b), 10, 64); err != nil {
-		return 0, 0, corruptf(s.Path(epochNode), "does not hold an epoch")
-	}
-	return epoch, stat.Version, nil
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

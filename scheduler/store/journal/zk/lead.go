@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	zklib "github.com/go-zookeeper/zk"
-
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"
 )
@@ -92,26 +90,6 @@ func (j *Journal) readAll(ctx context.Context, s session, c *cursor, apply journ
 		}
 		j.log.Info("the next entries were compacted; reloading the journal", "error", err)
 		c = nil
-	}
-}
-
-// raiseEpoch fences all earlier epochs by starting a new one, which is greater than floor.
-func raiseEpoch(s session, floor uint64) (epoch uint64, version int32, err error) {
-	for {
-		if epoch, version, err = readEpoch(s); err != nil {
-			return 0, 0, err
-		}
-		epoch = max(epoch, floor) + 1
-		stat, err := s.Set(epochNode, encodeEpoch(epoch), version)
-		if err == nil {
-			return epoch, stat.Version, nil
-		}
-		if !errors.Is(err, zklib.ErrBadVersion) {
-			return 0, 0, fmt.Errorf("raise the epoch: %w", err)
-		}
-		if err := s.Sync(epochNode); err != nil { // another scheduler raised it, or this server lags
-			return 0, 0, err
-		}
 	}
 }
 

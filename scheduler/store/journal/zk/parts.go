@@ -36,8 +36,7 @@ func writeParts(s session, epochVersion int32, path string, content []byte) ([]b
 	}
 	id, n := fmt.Sprintf("%.16x-%d", sha256.Sum256(content), size), 0
 	for part := range slices.Chunk(content, size) {
-		err := s.Multi(zookeeper.Check(epochNode, epochVersion), setLayout(layoutWithParts),
-			zookeeper.Create(partPath(path, id, n), part))
+		err := s.Multi(zookeeper.Check(epochNode, epochVersion), zookeeper.Create(partPath(path, id, n), part))
 		if err != nil && !errors.Is(err, zklib.ErrNodeExists) {
 			return nil, err
 		}

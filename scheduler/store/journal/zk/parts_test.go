@@ -25,13 +25,6 @@ func (r oneRecord) Records(string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) { yield("k", r.value) }
 }
 
-func requireLayout(t *testing.T, s session, want string) {
-	t.Helper()
-	layout, _, err := s.Get(layoutNode)
-	require.NoError(t, err)
-	require.Contains(t, string(layout), want)
-}
-
 func TestSmallMaxBuffer_BlocksNoWrite(t *testing.T) {
 	t.Parallel()
 	address := zktest.StartWith(t, "jute.maxbuffer=8192").Address
@@ -47,7 +40,6 @@ func TestSmallMaxBuffer_BlocksNoWrite(t *testing.T) {
 	at = fill(t, j, at, 1)
 	waitFor(t, standby, at.Index-1)
 	_ = stop()
-	requireLayout(t, s, "layout 2")
 
 	for range 2 { // the second snapshot shares the chunk of the first
 		at = fill(t, j, at, 1)
@@ -76,14 +68,6 @@ func TestSmallMaxBuffer_BlocksNoWrite(t *testing.T) {
 		}
 	}
 	require.ErrorAs(t, openOn(t, client).Read(t.Context(), new(recorder)), new(*journal.CorruptError))
-}
-
-func TestDefaultMaxBuffer_KeepsTheReleasedLayout(t *testing.T) {
-	t.Parallel()
-	client := connect(t, server.Chroot(t))
-	j := openOn(t, client)
-	require.NoError(t, j.Append(t.Context(), []*record.Entry{entryAt(lead(t, j), journal.MaxEntryBytes-100)}))
-	requireLayout(t, sessionOf(t, client), "layout 1")
 }
 
 // halvingSession makes the journal store nearly every znode in two parts.

@@ -63,7 +63,7 @@ func (j *Journal) erase(ctx context.Context) error {
 	if err := s.Multi(zookeeper.Create(restoringNode, nil)); err != nil && !errors.Is(err, zklib.ErrNodeExists) {
 		return err
 	}
-	_, version, err := raiseEpoch(s, 0)
+	epoch, version, err := raiseEpoch(s, 0)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (j *Journal) erase(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.Multi(zookeeper.Check(epochNode, version), setLayout(layoutPlain))
+	return raiseLayout(s, epoch, version)
 }
 
 func deleteChildren(ctx context.Context, s session, parent string, version int32) error {

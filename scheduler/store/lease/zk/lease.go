@@ -3,8 +3,8 @@
 // Each candidate has an ephemeral sequential znode with its address, and the lowest one leads. A waiting
 // candidate watches only the znode before its own, so that the end of a leadership wakes only one of them.
 //
-// Each live scheduler also has an ephemeral member znode with its version, its features, its position in
-// the journal and its clock skew. Older versions have none, so only their candidacy is known.
+// Each live scheduler also has an ephemeral member znode with its version, its position in the journal and its clock
+// skew. A candidate gives up its turn while a member with older records is alive: see older.go.
 //
 // Package zookeeper provides sessions and connections. The journal fences a leader whose lease has ended.
 package zk
@@ -40,6 +40,8 @@ type Options struct {
 	Features []string     // of this version; see lease.Member
 	Logger   *slog.Logger // nil disables logging
 
+	// RecordVersion is that of lease.Member.
+	RecordVersion uint32
 	// Position returns the index and epoch of the last journal entry in the state that this scheduler serves. Nil
 	// reports 0.
 	Position func() (index, epoch uint64)
@@ -154,6 +156,9 @@ func (l *Lease) Acquire(ctx context.Context) (lease.Term, error) {
 		switch {
 		case err == nil:
 			return t, nil
+		case errors.Is(err, errOlderIsAlive):
+			l.log.Info("leaving the leadership to an older scheduler until it is upgraded too", "reason", err)
+			continue
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case !zookeeper.IsRetryable(err):
@@ -175,6 +180,9 @@ func (l *Lease) campaign(ctx context.Context) (_ *term, err error) {
 	if err := l.join(s); err != nil { // a candidate without a member znode would be taken for an older version
 		return nil, err
 	}
+	if err := l.awaitOlderCandidate(ctx, s); err != nil {
+		return nil, err
+	}
 	node, err := l.createCandidate(s)
 	if err != nil {
 		return nil, err
@@ -190,6 +198,9 @@ func (l *Lease) campaign(ctx context.Context) (_ *term, err error) {
 			return nil, err
 		}
 		if prev == "" {
+			if err := l.checkNoneOlder(s); err != nil {
+				return nil, err
+			}
 			return l.startTerm(s, node)
 		}
 		stat, gone, err := s.Watch(prev)

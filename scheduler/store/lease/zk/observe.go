@@ -192,6 +192,8 @@ type memberJSON struct {
 	Epoch    uint64   `json:"epoch"`
 	SkewMS   *int64   `json:"skew_ms,omitempty"` // how far ZooKeeper's clock is ahead of the member's
 	History  *uint64  `json:"history,omitempty"` // index up to which its history is complete
+
+	RecordVersion uint32 `json:"record_version,omitempty"`
 }
 
 // decodeMember reads a member znode. Unreadable content counts as empty, like that of an older version.
@@ -207,6 +209,8 @@ func decodeMember(b []byte) lease.Member {
 		Index:    f.Index,
 		Epoch:    f.Epoch,
 		History:  f.History,
+
+		RecordVersion: f.RecordVersion,
 	}
 	if f.SkewMS != nil {
 		skew := time.Duration(*f.SkewMS) * time.Millisecond
@@ -216,7 +220,8 @@ func decodeMember(b []byte) lease.Member {
 }
 
 func (l *Lease) encodeMember() []byte {
-	f := memberJSON{Address: l.o.Address, Version: l.o.Version, Features: l.o.Features}
+	f := memberJSON{Address: l.o.Address, Version: l.o.Version, Features: l.o.Features,
+		RecordVersion: l.o.RecordVersion}
 	f.Index, f.Epoch = l.o.Position()
 	if l.o.HistoryIndex != nil {
 		f.History = l.o.HistoryIndex()
