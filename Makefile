@@ -90,7 +90,7 @@ faults:
 build: client
 	@echo 'Building $(BIN)/perigee-executor'
 	@scripts/compile -tags nethttpomithttp2 ./executor/cmd/perigee-executor
-	@CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '-s -w' -o $(BIN)/perigee-executor ./executor/cmd/perigee-executor
+	@CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '$(LDFLAGS)' -o $(BIN)/perigee-executor ./executor/cmd/perigee-executor
 
 ## client: bin/perigee alone; with GOOS=darwin, the command line for macOS
 client:

@@ -63,7 +63,7 @@ const (
 	AttentionUnlisted AttentionReason = "unlisted"
 	// a signal of an autoscaled service is missing, stale or invalid, so the service does not scale down
 	AttentionAutoscaleFailing AttentionReason = "autoscale_failing"
-	// a task waits for its secrets, does not renew its identity tokens, or has an outdated key or CA
+	// a task waits for its secrets, does not renew its identity tokens, or has an outdated key
 	AttentionCredentialsFailing AttentionReason = "credentials_failing"
 	// Vault, a registry or the load balancer fails, so tasks are not replaced or traffic does not move
 	AttentionDependencyFailing AttentionReason = "dependency_failing"
@@ -81,6 +81,8 @@ const (
 	AttentionRunBlocked        AttentionReason = "run_blocked"
 	AttentionRunLate           AttentionReason = "run_late"           // no run succeeded within schedule.succeed_within
 	AttentionRepositoryFailing AttentionReason = "repository_failing" // the newest commit is not deployed
+	// a task runs with an executor whose protocol is no longer supported
+	AttentionExecutorUnsupported AttentionReason = "executor_unsupported"
 	// tasks cannot get identity tokens, or the issuer's URL serves the wrong keys
 	AttentionIdentityFailing AttentionReason = "identity_failing"
 	// several jobs fail on an agent far more often than elsewhere, so it is a last resort

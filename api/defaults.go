@@ -39,11 +39,17 @@ const (
 // WithDefaults returns a copy of s with defaults for all missing fields, except User and Unreachable, whose
 // defaults are part of the scheduler's configuration. It does not modify s, but the copy shares the maps
 // and slices that have no defaults (environment, labels, lists of strings): treat them as read-only.
-// WithDefaults is idempotent.
-func (s Spec) WithDefaults() Spec {
+// WithDefaults is idempotent. It uses the defaults of a new deploy; for an existing one, use WithDefaultsOf.
+func (s Spec) WithDefaults() Spec { return s.WithDefaultsOf(CurrentDefaults) }
+
+// WithDefaultsOf is like WithDefaults, with the defaults of an edition.
+func (s Spec) WithDefaultsOf(edition DefaultsEdition) Spec {
 	s.Artifacts = slices.Clone(s.Artifacts)
 	for i := range s.Artifacts {
 		s.Artifacts[i].setDefaults()
+	}
+	if edition >= CopyingDefaults {
+		s.copyArtifactsByDefault()
 	}
 	s.Health = s.Health.withDefaults()
 	s.setProcessDefaults()

@@ -9,6 +9,9 @@ import (
 
 // Definition is the JSON that the scheduler passes to perigee-executor in a task's TaskInfo.data.
 type Definition struct {
+	// Protocol of the scheduler. An executor with a lower one refuses the task.
+	Protocol ExecutorProtocol `json:"protocol"`
+
 	Task     string `json:"task"`
 	Job      string `json:"job"`
 	Deploy   uint32 `json:"deploy"`
@@ -50,19 +53,12 @@ type Definition struct {
 	SkipHealth HealthSkip `json:"skip_health,omitzero"`
 	// Volumes has the task's persistent volumes, in the order of the spec.
 	Volumes []AttachedVolume `json:"volumes,omitempty"`
-	// NeedsVolumes makes an executor without persistent volumes reject the definition, rather than run the task on
-	// scratch space: it takes this key for "task", whose type differs.
-	NeedsVolumes bool `json:"TASK,omitempty"`
-	// NeedsProcessSettings does the same, through "job", for an executor that would ignore entrypoint, workdir,
-	// drop_capabilities and the like.
-	NeedsProcessSettings bool `json:"JOB,omitempty"`
-	// NeedsChecks does the same, through "host", for an executor without readiness checks, gRPC and port numbers.
-	NeedsChecks bool `json:"HOST,omitempty"`
 	// Workflow is nil unless the run is a task of a workflow.
 	Workflow *WorkflowContext `json:"workflow,omitempty"`
-	// HasTeardowns is set for all tasks of a workflow with teardowns. They report their values however they end. An
-	// executor that cannot do so takes this key for "run", and rejects the definition.
-	HasTeardowns bool `json:"RUN,omitempty"`
+	// HasTeardowns is set for all tasks of a workflow with teardowns. They report their values however they end.
+	HasTeardowns bool `json:"has_teardowns,omitempty"`
+	// Defaults is the edition that Spec was filled in with.
+	Defaults DefaultsEdition `json:"defaults,omitempty"`
 	// Spec of the deploy, with defaults filled in.
 	Spec Spec `json:"spec"`
 }
@@ -162,6 +158,8 @@ type Pull struct {
 // Report is the JSON that perigee-executor sends about its task, in the data of Mesos status updates.
 // Mesos's own healthy field says whether the task's checks allow it to serve.
 type Report struct {
+	// Executor that sends the report. It is zero with ProtocolUnversioned.
+	Executor ExecutorVersion `json:"executor,omitzero"`
 	// Phase the task is in.
 	Phase Phase `json:"phase"`
 	// Successes is the number of consecutive successful health checks with which the task became healthy.
@@ -217,7 +215,7 @@ type Report struct {
 	Used *Consumption `json:"used,omitempty"`
 	// PeakMemory is the task's highest usage so far of the memory that its limit counts, without the page cache.
 	// SharedMemory is its current shared memory and files in a tmpfs, which agents do not measure. Both are 0 if the
-	// task has no memory cgroup, and from earlier executors.
+	// task has no memory cgroup.
 	PeakMemory   Bytes `json:"peak_memory,omitempty"`
 	SharedMemory Bytes `json:"shared_memory,omitempty"`
 	// Coalesced is set in a task's first update if the executor has held any.

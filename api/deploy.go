@@ -58,6 +58,8 @@ type Deploy struct {
 	// The spec that is deployed; only in responses about a single deploy.
 	Spec    *Spec    `json:"spec,omitempty"`
 	Rollout *Rollout `json:"rollout,omitempty"` // progress in detail; absent when the deploy has ended
+	// Edition of the defaults for the fields that its spec leaves out; absent for the first edition.
+	Defaults DefaultsEdition `json:"defaults,omitempty"`
 	// The run of `update.before`; absent if the deploy has none.
 	Before *BeforeRun `json:"before,omitempty"`
 	// True when the job's health checks were skipped during the deploy, so that its instances may not have passed them.
@@ -350,6 +352,8 @@ type SpecChange struct {
 	Restart bool   `json:"restart"`       // true when tasks have to be replaced for the change
 	// True when a secret is masked in the values, so that they may look the same.
 	Hidden bool `json:"hidden,omitempty"`
+	// True when the spec leaves the field out, and only its default changes.
+	Default bool `json:"default,omitempty"`
 }
 
 // PlanBatch is a group of instances that are replaced together.

@@ -19,8 +19,14 @@ import (
 // Spec, and map entries are sorted by key. A value that is not set is nil. If both specs have a struct, map or list of
 // structs, Diff compares its elements (resources.memory, env.DB_URL, artifacts[0].uri); otherwise, and for lists of
 // plain values, it returns the whole value. Secrets in values are masked.
-func Diff(old, new Spec) []SpecChange {
-	old, new = old.WithDefaults(), new.WithDefaults()
+func Diff(old, new Spec) []SpecChange { return DiffOf(CurrentDefaults, old, new) }
+
+// DiffOf is like Diff, with the defaults of an edition.
+func DiffOf(edition DefaultsEdition, old, new Spec) []SpecChange {
+	return diffFilled(old.WithDefaultsOf(edition), new.WithDefaultsOf(edition))
+}
+
+func diffFilled(old, new Spec) []SpecChange {
 	d := diff{mayRestart: old.Kind == KindService && new.Kind == KindService}
 	d.compare("", reflect.ValueOf(old), reflect.ValueOf(new))
 	return d.changes

@@ -31,6 +31,8 @@ type Job struct {
 	Workflow string `json:"workflow,omitempty"`
 	// Spec of the current deploy, with defaults filled in; only in responses about a single job.
 	Spec *Spec `json:"spec,omitempty"`
+	// Edition of the current deploy's defaults; absent for the first edition.
+	Defaults DefaultsEdition `json:"defaults,omitempty"`
 	// How many instances a service should have; scaling changes this without a deploy.
 	Instances int `json:"instances"`
 	// True for a service with one instance on each matching agent. Its instance numbers may have gaps.
@@ -229,6 +231,8 @@ type Task struct {
 	NoOutputs  int        `json:"no_outputs,omitempty"`  // how many files it could not upload; the message says why
 	// Containerizer that runs the task's image; absent without an image, and until the task is launched.
 	Containerizer Containerizer `json:"containerizer,omitempty"`
+	// Executor that runs the task; absent until it has reported.
+	Executor ExecutorVersion `json:"executor,omitzero"`
 	// Sidecars and hooks of the task, as last reported; absent when the spec has none.
 	Processes []Process `json:"processes,omitempty"`
 	// How the task got its artifacts; absent without any, and until it has them.

@@ -242,8 +242,6 @@ type SecretsRequest struct {
 	Key  string `json:"key"` // from the task's definition
 	// Again means that the task already has its secrets, and only needs a new Vault login.
 	Again bool `json:"again,omitempty"`
-	// SupportsBuckets means that the executor can download s3:// artifacts.
-	SupportsBuckets bool `json:"supports_buckets,omitempty"`
 }
 
 // TaskSecrets is the response to a SecretsRequest.

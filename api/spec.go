@@ -218,8 +218,7 @@ type Artifact struct {
 	// Whether to make the file executable. By default it is, unless it is unpacked.
 	Executable *bool `json:"executable,omitempty"`
 	// Whether the job's artifacts are copied into the sandbox, or mounted from the agent's cache, which is faster but
-	// restricts the sandbox. By default they are copied, unless they would take more than a quarter of `resources.disk`.
-	// One artifact decides for all, and `true` wins.
+	// restricts the sandbox. By default they are copied. One artifact decides for all, and `true` wins.
 	Copy *bool `json:"copy,omitempty"`
 }
 

@@ -112,7 +112,8 @@ func jobProblems(j *api.Job) []string {
 	all := []string{coverageProblem(j), volumeProblem(j)}
 	for _, a := range j.Attention {
 		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing ||
-			a.Reason == api.AttentionDependencyFailing || a.Reason == api.AttentionSourceGone {
+			a.Reason == api.AttentionDependencyFailing || a.Reason == api.AttentionSourceGone ||
+			a.Reason == api.AttentionExecutorUnsupported {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionTasksUnreachable && j.Tasks.UnconfirmedEndpoints > 0 {
 			all = append(all, a.Message+".")
@@ -472,7 +473,7 @@ func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 		return "it has to be announced in ZooKeeper first"
 	}
 	if j.Spec != nil && j.Spec.Balancer != nil && t.RunningAt != nil &&
-		o.now().Sub(*t.RunningAt) >= j.Spec.WithDefaults().Ready.After.Std() {
+		o.now().Sub(*t.RunningAt) >= j.Spec.WithDefaultsOf(j.Defaults).Ready.After.Std() {
 		return fmt.Sprintf(
 			"its load balancer has not confirmed it yet; `perigee event list --job %s` shows its response",
 			j.Job)

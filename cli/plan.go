@@ -213,7 +213,9 @@ func changeRow(o *output, c api.SpecChange) []string {
 	if c.Old != nil && c.New != nil && formatValue(c.Old) == formatValue(c.New) {
 		change = formatValue(c.New) + o.paint(dim, "  (the secret changes)")
 	}
-	if !c.Restart {
+	if c.Default {
+		change += o.paint(dim, "  (default)")
+	} else if !c.Restart {
 		change += o.paint(dim, "  (no restart)")
 	}
 	return []string{"  " + sign, plain.Line(c.Field), change}

@@ -109,9 +109,8 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	if j.Spec == nil || target.Spec == nil {
 		return failuref("the specs of deploys %d and %d cannot be compared, since one cannot be read", p.From, p.To)
 	}
-	current, earlier := j.Spec.WithDefaults(), target.Spec.WithDefaults()
-	earlier.Instances = current.Instances // a rollback keeps the number of instances
-	p.Changes = append(p.Changes, api.Diff(current, earlier)...)
+	target.Spec.Instances = j.Spec.Instances // a rollback keeps the number of instances
+	p.Changes = append(p.Changes, api.DiffDeploys(api.Deploy{Spec: j.Spec, Defaults: j.Defaults}, *target)...)
 	p.Secrets = target.RollbackSecrets
 	if to == 0 && undoesRollback(j) {
 		o.warn(fmt.Sprintf("deploy %d was itself a rollback, which this would undo: --to goes further back", j.Deploy))

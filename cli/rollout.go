@@ -128,7 +128,7 @@ func (v *rolloutView) deploySteps() []deployStep {
 	if v.spec == nil || v.spec.Update == nil || d.Kind == api.DeployOfBounce || r.Steps < 2 {
 		return nil
 	}
-	u := v.spec.WithDefaults().Update
+	u := v.spec.WithDefaultsOf(d.Defaults).Update
 	targets := u.Targets(d.Instances)
 	if len(targets) != r.Steps {
 		return nil

@@ -134,7 +134,7 @@ func checkAllRuns(ctx context.Context, c *client.Client, job string, runs []api.
 	if err != nil {
 		return err
 	}
-	spec := j.Spec.WithDefaults()
+	spec := j.Spec.WithDefaultsOf(j.Defaults)
 	for i, run := range runs {
 		_, problems := spec.BindParameters(run.Parameters)
 		problems = append(problems, spec.CheckRunResources(run.Resources)...)

@@ -16,7 +16,7 @@ func TestStatus_NotesTheWaitForSecrets(t *testing.T) {
 }
 
 func TestExplain_NamesFailingCredentials(t *testing.T) {
-	problem := api.Attention{Reason: api.AttentionCredentialsFailing, Message: "task 1 has an older executor"}
+	problem := api.Attention{Reason: api.AttentionExecutorUnsupported, Message: "task 1 has an older executor"}
 	job := &api.Job{Attention: []api.Attention{problem}}
 	require.Equal(t, []string{"Its task 1 has an older executor."}, jobProblems(job))
 }

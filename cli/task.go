@@ -69,6 +69,7 @@ func printTask(o *output, t *api.Task, used []api.ProcessUsage) {
 	facts.addField("runs", fmt.Sprintf("%s, deploy %d, %s", targetName(t), t.Deploy, attemptPhrase(t)))
 	facts.addField("host", t.Host)
 	facts.addField("containerizer", string(t.Containerizer))
+	facts.addField("executor", t.Executor.String())
 	facts.addField("ports", formatPairs(t.Ports))
 	if t.Instance != nil && t.EndedAt == nil {
 		facts.addField("ready", yesOrNo(t.Ready))

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/executor/artifact"
 )
 
-// copySetting returns the job's explicit choice for all its artifacts.
+// copySetting returns the job's choice for all its artifacts. Only a deploy with api.FirstDefaults may have none.
 func (t *task) copySetting() (always, never bool) {
 	says := func(want bool) bool {
 		return slices.ContainsFunc(t.definition.Spec.Artifacts,
@@ -26,7 +27,7 @@ func (t *task) chooseMethod() api.ArtifactReport {
 	switch always, never := t.copySetting(); {
 	case never:
 		return t.overlayIfPossible()
-	case !always && t.copiesWouldTakeItsDisk():
+	case !always && t.firstDefaultsMount():
 		return api.ArtifactReport{Method: api.ArtifactsOverlay,
 			Reason: "copies would take more than a quarter of resources.disk; raise that, or set copy"}
 	}
@@ -69,31 +70,51 @@ func (t *task) slowCopyAdvice(took time.Duration) string {
 	return finding + "with copy: false, artifacts are mounted instead"
 }
 
-// copiesWouldTakeItsDisk is the only reason to mount artifacts unasked. 102349f9 mounted them by default, so a job's
-// resources.disk may leave no room for copies. What the task will write is unknown, so copies may take only the
-// headroom that a limit usually has.
-func (t *task) copiesWouldTakeItsDisk() bool {
-	const maxCopiesPercent = 25
-	var all artifact.Tree
+// cachedSize returns the size of all artifacts that could be mounted.
+func (t *task) cachedSize() (all artifact.Tree) {
 	for _, tree := range t.trees {
 		if tree != nil {
 			all.Bytes += tree.Bytes
 			all.Entries += tree.Entries
 		}
 	}
-	disk := int64(t.definition.Spec.Needs().Disk)
-	return disk > 0 && all.MaxDiskUsage() > disk*maxCopiesPercent/100 && !t.wasNeverMounted(&all)
+	return all
 }
 
-// wasNeverMounted reports whether 102349f9 copied such artifacts too. They then count toward the disk space already,
-// and the job may depend on copies.
-func (t *task) wasNeverMounted(all *artifact.Tree) bool {
+// checkCopiesFit refuses copies that exceed the task's disk limit by themselves. Mesos would notice only at its next
+// check, perhaps after the deploy has succeeded.
+func (t *task) checkCopiesFit() error {
+	always, _ := t.copySetting()
+	copies, disk := api.Bytes(t.cachedSize().Bytes), t.diskLimit()
+	exceedsLimit := disk > 0 && copies > disk
+	if always && exceedsLimit && t.definition.Defaults >= api.CopyingDefaults {
+		return fmt.Errorf("copies of the artifacts need %d MiB, and resources.disk is %s: "+
+			"raise that, or mount them with copy: false", (copies+api.MiB-1)/api.MiB, disk)
+	}
+	return nil
+}
+
+// diskLimit returns the disk space of the task's sandbox, or 0 if it has no limit.
+func (t *task) diskLimit() api.Bytes {
+	spec := t.definition.Spec
+	if own := t.definition.Resources; own != nil {
+		spec.Resources = *own
+	}
+	return spec.Needs().Disk
+}
+
+// firstDefaultsMount is the default of copy in api.FirstDefaults, which stored deploys keep: large artifacts are
+// mounted if their copies would take much of resources.disk, unless Docker may have to see them.
+func (t *task) firstDefaultsMount() bool {
 	const (
-		maxBytes   = 4 << 20
-		maxEntries = 64
+		maxCopiesPercent = 25
+		maxSmallBytes    = 4 << 20
+		maxSmallEntries  = 64
 	)
-	isSmall := all.Bytes <= maxBytes && all.Entries <= maxEntries
-	return isSmall || t.reachesDocker()
+	all, disk := t.cachedSize(), int64(t.definition.Spec.Needs().Disk)
+	isSmall := all.Bytes <= maxSmallBytes && all.Entries <= maxSmallEntries
+	takesItsDisk := disk > 0 && all.MaxDiskUsage() > disk*maxCopiesPercent/100
+	return takesItsDisk && !isSmall && !t.reachesDocker()
 }
 
 // dockerSocket is where Docker's clients look by default.

@@ -3,9 +3,11 @@ package executor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -19,7 +21,6 @@ func (t *task) fetch(ctx context.Context) error {
 	if t.cacheErr != nil {
 		log.Printf("no artifact cache: %v", t.cacheErr)
 	}
-	t.startSweep(t.cache)
 	defer t.evictIfAlmostFull() // last, so that the task's own artifacts count as used
 	if err := t.provideArtifacts(ctx); err != nil {
 		return err
@@ -33,7 +34,7 @@ func (t *task) provideArtifacts(ctx context.Context) error {
 		return nil
 	}
 	if t.definition.Spec.UsesBuckets() && !t.secrets.HasBucketGrant() { // the cache may have them
-		return errors.New("the leading scheduler is too old for s3:// artifacts: an operator must upgrade it")
+		return errors.New("no scheduler has allowed the task its s3:// artifacts")
 	}
 	defer useExtraProcessors()()
 	start := time.Now()
@@ -43,6 +44,10 @@ func (t *task) provideArtifacts(ctx context.Context) error {
 		Sign: t.secrets.SignDownload,
 	}
 	if err := t.openTrees(ctx, f); err != nil {
+		return err
+	}
+	if err := t.checkCopiesFit(); err != nil {
+		t.closeTrees()
 		return err
 	}
 	r := t.chooseMethod()
@@ -128,6 +133,9 @@ func (t *task) copyArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.Ar
 			isReflink, err = f.Copy(ctx, a, t.trees[i], sandbox)
 		} else {
 			err = f.Fetch(ctx, a, sandbox)
+		}
+		if errors.Is(err, syscall.ENOSPC) && t.trees[i] != nil {
+			return fmt.Errorf("%w; with copy: false, artifacts are mounted, and take no space", err)
 		}
 		if err != nil {
 			return err

@@ -72,6 +72,21 @@ func TestArtifacts_Method(t *testing.T) {
 	}
 }
 
+func TestArtifacts_AreCopiedByDefault(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	launch := func(defaults api.DefaultsEdition, disk api.Bytes) *run {
+		d := withArtifact("true", writeArtifact(t, 5<<20))
+		d.Spec.Artifacts[0].Copy = nil
+		d.Defaults, d.Spec.Resources.Disk, d.Spec.User = defaults, disk, "nobody"
+		return start(t, d)
+	}
+	require.Equal(t, api.ArtifactsCopy, launch(api.CurrentDefaults, 6*api.MiB).artifacts().Method)
+	require.Regexp(t, "resources.disk is 4MiB: .*copy: false",
+		launch(api.CurrentDefaults, 4*api.MiB).await("FAILED").Message)
+	require.Equal(t, api.ArtifactsOverlay, launch(api.FirstDefaults, 4*api.MiB).artifacts().Method)
+}
+
 func TestArtifacts_AgentSharesLocksAndFilesWithTheTask(t *testing.T) {
 	t.Parallel()
 	a, _ := largeArchive(t, nil)

@@ -46,7 +46,7 @@ func TestBuckets_NeedASchedulerThatChecksGrants(t *testing.T) {
 		d := withArtifact("./app", api.Artifact{URI: "s3://builds/app", SHA256: digest(bucketScript)})
 		d.Key = key
 		r := start(t, d, withSchedulers(newSecretServer(t, nil).URL))
-		require.Contains(t, r.await("FAILED").Message, "scheduler is too old for s3:// artifacts")
+		require.Contains(t, r.await("FAILED").Message, "no scheduler has allowed the task its s3:// artifacts")
 	}
 }
 

@@ -11,9 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 const countFiles = "cat padding/* | wc -c"
@@ -115,39 +113,4 @@ func TestFullCache_PEXUnpacksIntoTheSandbox(t *testing.T) {
 	r := start(t, asNobodyWith(definition("./app.pex"), unpackedPEX(t, 2, 1<<20)), withCache(cache))
 	_, code := r.startOf()
 	require.True(t, strings.HasPrefix(code, r.sandbox), code)
-}
-
-// During an upgrade or a downgrade, executors of both versions share the cache.
-func TestCache_IsSharedWithExecutorsOf102349f9(t *testing.T) {
-	testtier.Require(t, testtier.All) // needs the Git history
-	t.Parallel()
-	a, server := largeArchive(t, nil)
-	source := publicTempDir(t)
-	released := filepath.Join(source, "perigee-executor")
-	mustRun(t, "git", "-C", "..", "archive", "-o", source+"/source.tar", "102349f9")
-	mustRun(t, "tar", "-C", source, "-xf", source+"/source.tar")
-	require.NoError(t, program.Command(source, nil, "go", "build", "-trimpath", "-o", released, program.Executor))
-
-	for before, after := range map[string]string{released: binary, binary: released} {
-		cache := publicTempDir(t)
-		evict := func() {
-			evicting := option{program: after, env: []string{"PERIGEE_CACHE_SIZE=1"}}
-			require.Equal(t, "100\n", start(t, asNobodyWith(definition(countFiles), a), withCache(cache), evicting).output())
-		}
-		running := start(t, asNobodyWith(definition(pause+"; "+countFiles), a), withCache(cache), option{program: before})
-		running.awaitPause()
-		require.Equal(t, api.ArtifactsOverlay, running.artifacts().Method)
-		trees, _ := filepath.Glob(cache + "/trees/*/files")
-		require.Len(t, trees, 1)
-		evict()
-		running.resume()
-		require.Equal(t, "100\n", running.output())
-		evict()
-		require.NoDirExists(t, trees[0])
-	}
-
-	cache := withCache(publicTempDir(t))
-	start(t, asNobodyWith(definition(countFiles), a), cache, option{program: released}).output()
-	server.Close()
-	require.Equal(t, "100\n", start(t, asNobodyWith(definition(countFiles), a), cache).output())
 }

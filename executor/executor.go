@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/secrets"
+	"github.com/perigee-sched/perigee/internal/build"
 )
 
 // Executor runs tasks sequentially.
@@ -216,14 +217,18 @@ func (x *Executor) launch(l agent.Launch) {
 		Unlisted bool `json:"unlisted"`
 	}
 	d := &data.Definition
-	if err := json.Unmarshal(l.Data, &data); err != nil {
+	err := json.Unmarshal(l.Data, &data)
+	if d.Protocol > api.ProtocolCurrent {
+		err = fmt.Errorf("it needs protocol %d, and version %s has %d", d.Protocol, build.Version, api.ProtocolCurrent)
+	}
+	if err != nil {
 		run = func() {
 			t.report(agent.Failed, api.Report{Phase: api.PhaseEnd},
 				fmt.Sprintf("perigee-executor cannot read the task's definition; is it older than the scheduler? %v",
 					err))
 		}
 	} else {
-		d.Spec = d.Spec.WithDefaults()
+		d.Spec = d.Spec.WithDefaultsOf(d.Defaults)
 		if d.Image != nil {
 			t.guests = d.Image.Processes
 		}

@@ -28,9 +28,9 @@ type shared struct {
 	initProgram string               // pinnedProgram for children in any namespace
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
-	hasSwept    bool                 // startSweep has been called with a cache
-	maxFree     int64                // the most bytes that the sandbox's disk had available at the end of a task
-	pex         sharedPEXRoot
+
+	maxFree int64 // the most bytes that the sandbox's disk had available at the end of a task
+	pex     sharedPEXRoot
 
 	programCheck sync.Once // calls removeDamagedProgram
 

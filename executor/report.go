@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
+	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/listing"
 	"github.com/perigee-sched/perigee/internal/ping"
 )
@@ -126,6 +127,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	if t.unlisted && s.State == agent.Running {
 		s.State = agent.Starting
 	}
+	r.Executor = api.ExecutorVersion{Version: build.Version, Protocol: api.ProtocolCurrent}
 	r.Coalesced = t.held.take()
 	r.SkipHealthUntil = t.healthSkip.until
 	r.TrustDigest = t.trust.Get().Digest()

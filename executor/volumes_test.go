@@ -17,7 +17,7 @@ import (
 func withVolume(command string) *api.Definition {
 	d := definition(command)
 	d.Spec.Volumes = []api.Volume{{Name: "my-db", Path: "db", Size: api.MiB}}
-	d.Volumes, d.NeedsVolumes = []api.AttachedVolume{{ID: "v-1", Name: "my-db"}}, true
+	d.Volumes = []api.AttachedVolume{{ID: "v-1", Name: "my-db"}}
 	return d
 }
 

@@ -40,7 +40,6 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 				escapeCell(g.Subject), escapeCell(g.Detail), escapeCell(summarizeJobs(jobsByNote[g], len(jobs))))
 		}
 	}
-	b.WriteString(copyAdvice(jobs))
 	b.WriteString("\n## Files\n\n| Before | File | Missing, or to decide | Changed, or without effect |\n" +
 		"| --- | --- | --- | --- |\n")
 	for _, j := range jobs {
@@ -49,26 +48,6 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 			escapeCell(strings.Join(j.subjects(Changed, Ignored), ", ")))
 	}
 	return b.String(), unresolved
-}
-
-// copyAdvice returns a section about the jobs with artifacts, or "". The import does not set copy itself, since
-// importing a job again would then restart it.
-func copyAdvice(jobs []*Job) string {
-	var names []string
-	for _, j := range jobs {
-		for _, program := range j.Spec.Programs() {
-			if len(program.Artifacts) > 0 {
-				names = append(names, j.Spec.Job)
-				break
-			}
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return "\n## Artifacts\n\nSet `copy: true` on each artifact, and allow for it in `resources.disk`. Otherwise, " +
-		"artifacts above a quarter of that limit are mounted from the agent's cache, and a run fails if somebody " +
-		"clears the cache: see docs/users/artifacts.md.\nJobs: " + summarizeJobs(names, len(jobs)) + ".\n"
 }
 
 // groupNotes returns the selected notes without duplicates, and the jobs that have each.

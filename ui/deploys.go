@@ -94,7 +94,7 @@ func (s *Server) addDeployPages() {
 		if d.From != 0 && d.Spec != nil {
 			before, err := v.Deploy(v.ctx(), v.job(), d.From)
 			if err == nil && before.Spec != nil { // otherwise, the spec is no longer kept
-				p.Compared, p.Changes = true, withJSONValues(api.Diff(*before.Spec, *d.Spec))
+				p.Compared, p.Changes = true, withJSONValues(api.DiffDeploys(*before, *d))
 			}
 		}
 		p.loadFailedTasks(v)

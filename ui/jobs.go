@@ -168,7 +168,7 @@ func compareTasks(a, b api.Task) int {
 // retained.
 func (v *visit) diffDeploys(deploys []api.Deploy) ([]deployChanges, error) {
 	all := make([]deployChanges, len(deploys))
-	specs := map[uint32]*api.Spec{}
+	withSpec := map[uint32]*api.Deploy{}
 	for i := range slices.Backward(deploys) {
 		d, err := v.Deploy(v.ctx(), deploys[i].Job, deploys[i].Number)
 		if err != nil && !isNotFound(err) {
@@ -178,9 +178,9 @@ func (v *visit) diffDeploys(deploys []api.Deploy) ([]deployChanges, error) {
 		if err != nil || d.Spec == nil {
 			continue
 		}
-		specs[d.Number] = d.Spec
-		if before := specs[d.From]; before != nil {
-			for _, c := range api.Diff(*before, *d.Spec) {
+		withSpec[d.Number] = d
+		if before := withSpec[d.From]; before != nil {
+			for _, c := range api.DiffDeploys(*before, *d) {
 				all[i].Changes = append(all[i].Changes, c.Field)
 			}
 		}

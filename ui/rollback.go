@@ -99,7 +99,7 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 	if d := j.LatestDeploy; d == nil || d.Rollout == nil || d.Rollout.Back != number {
 		to.Spec.Instances = j.Spec.Instances
 	}
-	for _, c := range api.Diff(*j.Spec, *to.Spec) {
+	for _, c := range api.DiffDeploys(api.Deploy{Spec: j.Spec, Defaults: j.Defaults}, *to) {
 		lines = append(lines, describeChange(c))
 	}
 	if len(lines) == 1 {

@@ -111,7 +111,7 @@ func TestArtifact_OverlayKeepsDiskLimitsAndGarbageCollection(t *testing.T) {
 	require.NoError(t, err)
 	w := e2e.NewWorld(t, s.URL)
 	job := w.JobName("app")
-	largerThanTheDisk := strings.Replace(mountedArtifact(w, 30<<20), ", copy: false", "", 1)
+	largerThanTheDisk := mountedArtifact(w, 30<<20)
 	w.Must("deploy", w.JobFile("app", largerThanTheDisk+
 		strings.Replace(e2e.SleeperJob, "32MiB", "128MiB, disk: 20MiB", 1)+"restart: {min: 1h}\n"))
 	agent := c.Real.Agent("127.0.0.1")

@@ -31,8 +31,7 @@ import (
 //	trees/KEY-ID.part       a tree that is being removed
 //
 // No ID is used twice. So whatever is deleted, a download neither waits for the users of an earlier tree, nor writes
-// into it. Executors of 102349f9 have trees without an ID, with the same lock and sizes, so each version can evict
-// the other's. See also adoptTree.
+// into it.
 //
 // The files belong to the user, since an overlay shows their owner. But only root can enter trees.
 const (
@@ -108,9 +107,6 @@ func (c *Cache) openTree(ctx context.Context, key string, fill fillFunc) (*Tree,
 	defer lockfile.Release(current)
 	tree := c.findTree(key) // another executor may have been first
 	if tree != nil {
-		return tree, nil
-	}
-	if tree = c.adoptTree(ctx, key); tree != nil {
 		return tree, nil
 	}
 	err = c.withRoom(key, func() (err error) {

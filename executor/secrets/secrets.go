@@ -212,7 +212,7 @@ func (s *Secrets) queryScheduler(ctx context.Context, findLeader, onlyVault bool
 		return resp, err
 	}
 	defer s.schedulers.CloseIdleConnections()
-	req := api.SecretsRequest{Task: s.task.ID, Key: s.task.Key, Again: onlyVault, SupportsBuckets: true}
+	req := api.SecretsRequest{Task: s.task.ID, Key: s.task.Key, Again: onlyVault}
 	err = leader.Post(ctx, s.schedulers, url, api.SecretsPath, req, &resp)
 	return resp, err
 }

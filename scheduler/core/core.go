@@ -288,7 +288,6 @@ func (c *Core) reconcileDirty() {
 				}
 				c.tasks.reviewUnreachable(j)
 				c.jobs.evaluateScaling(j)
-				c.tasks.restartUnchecked(j)
 				c.deploys.rollSecrets(j)
 				c.balancers.queueSync(j)
 			case api.KindWorkflow:

@@ -90,12 +90,13 @@ type preparedUnit struct {
 // prepare does the fallible work of a deploy, for the job and then its task jobs. It changes no state.
 func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 	var all []preparedUnit
+	edition := ds.jobByKey[admitted.Key()].defaultsFor(admitted.Root())
 	for _, u := range slices.Concat([]*admit.Unit{admitted.Root()}, admitted.Tasks()) {
-		p := preparedUnit{Unit: u, job: ds.jobByKey[u.Spec.Job]}
+		p := preparedUnit{Unit: u.WithDefaultsOf(edition), job: ds.jobByKey[u.Spec.Job]}
 		if p.job == nil {
 			p.job = newJob(&record.Job{Key: u.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: u.Workflow,
 				Revision: ds.lastRevision(u.Spec.Job)})
-		} else if equalExceptInstances(p.job.requested().class.unit, u) && !p.job.isMixed() &&
+		} else if isDeployed(p.job.requested().class.unit, p.Unit) && !p.job.isMixed() &&
 			!ds.needsMirrorDeploy(admitted, u) {
 			if all = append(all, p); u == admitted.Root() {
 				break
@@ -103,12 +104,12 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 			continue
 		}
 		d := &deploy{entry: entryOf(&record.Deploy{Job: u.Spec.Job, Number: p.job.nextDeploy(), Spec: u.Canonical,
-			Image: u.Image, Signatures: u.Signatures, Digest: api.Digest(u.Canonical)})}
+			Image: u.Image, Signatures: u.Signatures, Digest: api.Digest(u.Canonical), Defaults: uint32(edition)})}
 		ds.charge(unitsPerClass)
 		if u.ScheduleErr != nil {
 			return nil, &Error{Kind: Invalid, Detail: u.ScheduleErr.Error()}
 		}
-		p.class = ds.newClass(p.job, d, u)
+		p.class = ds.newClass(p.job, d, p.Unit)
 		all = append(all, p)
 	}
 	return all, nil
@@ -199,11 +200,16 @@ func (ds *deploys) putUnchanged(j *job, instances *int, op PutJob, actor string)
 	return result
 }
 
-// equalExceptInstances reports whether a new spec equals a stored one, apart from the number
-// of instances.
+// equalExceptInstances reports whether a new spec equals a stored one, apart from the number of instances. Newer
+// defaults are no difference.
 func equalExceptInstances(stored, u *admit.Unit) bool {
-	return bytes.Equal(stored.Canonical, u.Canonical) ||
-		equalExcept(*stored.Full, *u.Full, func(s *api.Spec) { s.Instances = nil })
+	return isDeployed(stored, u.WithDefaultsOf(stored.Defaults))
+}
+
+// isDeployed is like equalExceptInstances, but also compares the defaults.
+func isDeployed(stored, u *admit.Unit) bool {
+	isIdentical := stored.Defaults == u.Defaults && bytes.Equal(stored.Canonical, u.Canonical)
+	return isIdentical || equalExcept(*stored.Full, *u.Full, func(s *api.Spec) { s.Instances = nil })
 }
 
 // equalExcept compares specs after mask has cleared the fields to ignore.

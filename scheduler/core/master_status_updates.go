@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unique"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -123,6 +124,7 @@ func (m *master) recordUpdate(t *task, u *Update) {
 		if r.Copying != nil {
 			m.recordCopying(t, u)
 		}
+		recordExecutor(rec, r.Executor)
 		rec.TrustDigest = r.TrustDigest
 		rec.AnswersPings = r.AnswersPings
 		m.recordPong(t, r.Pong)
@@ -149,6 +151,19 @@ func (m *master) recordUpdate(t *task, u *Update) {
 		}
 	}
 	m.recordChecks(t, u)
+}
+
+// recordExecutor stores the version that a task's executor has reported.
+func recordExecutor(rec *record.Task, reported api.ExecutorVersion) {
+	const maxVersionBytes = 100
+	isNews := reported.Protocol != 0 && rec.ExecutorProtocol == 0
+	if !isNews {
+		return
+	}
+	rec.ExecutorProtocol = uint32(reported.Protocol)
+	if len(reported.Version) <= maxVersionBytes {
+		rec.ExecutorVersion = record.Optional(unique.Make(validText(reported.Version)).Value())
+	}
 }
 
 // recordStartDelay records why a task has not started yet, such as an unavailable secret store.

@@ -44,11 +44,11 @@ func (op ExecVolume) apply(rq *requests) (Result, *Error) {
 	return rq.oneOffs.exec(op)
 }
 
-// OneOffSpec returns the least spec of a one-off task on a volume of a job. Only an old executor runs its command.
+// OneOffSpec returns the least spec of a one-off task on a volume of a job. Its command never runs.
 func OneOffSpec(job string) *api.Spec {
 	return &api.Spec{
 		Job: job, Kind: api.KindBatch, Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB},
-		Command: "echo 'perigee-executor is too old for this task: upgrade it' >&2; exit 1",
+		Command: "false",
 	}
 }
 

@@ -17,7 +17,7 @@ func (s *state) loadClass(j *job, d *deploy) (*class, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the spec of %s, deploy %d: %w", j.rec.Key, d.rec.Number, err)
 	}
-	u := &admit.Unit{Spec: spec, Canonical: d.rec.Spec, Workflow: j.rec.Workflow,
+	u := &admit.Unit{Spec: spec, Canonical: d.rec.Spec, Defaults: d.rec.Edition(), Workflow: j.rec.Workflow,
 		Lookup: admit.Lookup{Image: d.rec.Image, Signatures: d.rec.Signatures}}
 	if err := u.Parse(); err != nil {
 		return nil, err

@@ -67,7 +67,6 @@ type job struct {
 	dependencyWait string // see services.checkDependencies
 
 	throttling throttling
-	allChecked bool // restartUnchecked has nothing left to do
 }
 
 // deploy is a deploy of a job, with its parsed spec.

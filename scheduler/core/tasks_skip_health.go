@@ -96,8 +96,7 @@ func (s *state) healthSkipOf(t *task) api.HealthSkip {
 	return api.HealthSkip{Until: until, For: api.Duration(time.Duration(until-s.now) * time.Millisecond)}
 }
 
-// Mesos may drop a message, so it is repeated with exponential backoff between these bounds, in ms. The executors of
-// earlier versions never confirm it.
+// Mesos may drop a message, so it is repeated with exponential backoff between these bounds, in ms.
 const (
 	minHealthSkipRetry = 1_000
 	maxHealthSkipRetry = 60_000
@@ -139,29 +138,5 @@ func (ts *tasks) syncHealthSkip(t *task) {
 			key = ExecKey(ts.cluster, t.rec.Id)
 		}
 		ts.call(MessageExecutor{Agent: t.rec.Agent, Executor: t.rec.Executor(), Data: skip.Sign(key)})
-	}
-}
-
-// restartUnchecked restores the checks of instances that an earlier version started without them. The checks may still
-// be broken, so it restarts one instance at a time, and only while the others serve.
-func (ts *tasks) restartUnchecked(j *job) {
-	if j.allChecked || j.rec.SkipHealth || j.rollout != nil {
-		return
-	}
-	var unchecked *task
-	isSettled := true
-	for _, s := range j.slots {
-		for _, t := range s.live {
-			if t.rec.Unchecked {
-				unchecked = t
-			}
-			isSettled = isSettled && t.rec.Ready && !t.rec.Replace
-		}
-	}
-	j.allChecked = unchecked == nil
-	if unchecked != nil && isSettled {
-		ts.markForRestart(unchecked)
-		ts.emitTask(unchecked, "task.restart_asked", "it has no checks, and skip-health has ended", "")
-		ts.touch(j)
 	}
 }

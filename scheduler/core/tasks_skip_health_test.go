@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 const checkedService = `put {"job":"web/prod/site","kind":"service","instances":2,` +
@@ -33,25 +32,6 @@ func TestSkipHealth_IsRepeatedUntilConfirmed(t *testing.T) {
 	require.Contains(t, w.play("fail over", "update "+id+" RUNNING by=master silent"), end)
 	confirm(0)
 	require.NotContains(t, w.play("wait 5m"), message)
-}
-
-func TestSkipHealth_RestartsUncheckedTasksOneByOne(t *testing.T) {
-	t.Parallel()
-	const restart, offer = "task.restart_asked ", "offer a1 cpus=64 mem=65536"
-	w := newWorld(t)
-	w.play("lead", checkedService, "skip-health web/prod/site 10m", offer, "serve web/prod/site", "wait 1m")
-	for _, rec := range w.records {
-		if task, ok := rec.(*record.Task); ok {
-			task.Unchecked, task.SkipHealthUntil = true, 0
-		}
-	}
-	require.NotContains(t, w.play("fail over", "wait 8m"), restart)
-	out := w.play("wait 2m")
-	require.Contains(t, out, restart+"abcd-000002")
-	require.NotContains(t, out, restart+"abcd-000001")
-	require.NotContains(t, out, "task.unready")
-	require.Contains(t, w.play(offer, "serve web/prod/site", "wait 1m", "update abcd-000002 KILLED"),
-		restart+"abcd-000001")
 }
 
 func TestSkipHealth_NewTaskMustKeepRunning(t *testing.T) {

@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"crypto/sha256"
+	"debug/buildinfo"
 	"debug/elf"
 	"encoding/hex"
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"strings"
 
 	"github.com/perigee-sched/perigee/config"
@@ -34,6 +36,13 @@ func OpenExecutor(c config.Executor) (*Executor, error) {
 		return nil, fmt.Errorf(
 			"the executor that agents are to run: %w; build it beside this program, or set executor.path", err)
 	}
+	own, _ := debug.ReadBuildInfo()
+	other, _ := buildinfo.Read(f) // nil for a wrapper script
+	if isOtherVersion(own, other) {
+		f.Close()
+		return nil, fmt.Errorf("the executor %s has version %s, and this scheduler %s: "+
+			"install perigee-executor from the same release, or set executor.path", path, other.Main.Version, own.Main.Version)
+	}
 	h := sha256.New()
 	if _, err := io.Copy(h, f); err != nil {
 		f.Close()
@@ -42,6 +51,12 @@ func OpenExecutor(c config.Executor) (*Executor, error) {
 	x := &Executor{File: f, SHA256: hex.EncodeToString(h.Sum(nil))}
 	x.Loader, x.Machine = inspectELF(f)
 	return x, nil
+}
+
+// isOtherVersion reports whether two programs are known to be built from different versions of one module.
+func isOtherVersion(a, b *debug.BuildInfo) bool {
+	hasVersion := func(info *debug.BuildInfo) bool { return info != nil && strings.HasPrefix(info.Main.Version, "v") }
+	return hasVersion(a) && hasVersion(b) && a.Main.Path == b.Main.Path && a.Main.Version != b.Main.Version
 }
 
 // machines lists the architectures that Mesos runs on.

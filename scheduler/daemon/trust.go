@@ -54,12 +54,8 @@ const (
 	idleTrustScan = 10 * time.Second
 )
 
-var (
-	// trustRetries repeats a message, which Mesos may drop.
-	trustRetries = retry.Backoff{Min: 5 * time.Second, Max: time.Minute}
-	// silentTrustRetries is for an executor that has reported no certificates, and is probably too old to respond.
-	silentTrustRetries = retry.Backoff{Min: time.Minute, Max: 6 * time.Hour}
-)
+// trustRetries repeats a message, which Mesos may drop.
+var trustRetries = retry.Backoff{Min: 5 * time.Second, Max: time.Minute}
 
 // trustSender sends one api.Trust to all executors that have another, until their status updates confirm it.
 type trustSender struct {
@@ -108,7 +104,7 @@ func (s *trustSender) dueMessages(v *engine.View, now time.Time) (calls []core.C
 	unconfirmed := map[string]trustAttempts{}
 	size := 0
 	v.Tasks("", func(t *record.Task) bool {
-		isListening := t.ServesExec && t.Started && !t.State.Terminal()
+		isListening := t.ServesExec && t.Started && !t.State.Terminal() && t.ExecutorRelease().Protocol.IsSupported()
 		if !isListening || t.TrustDigest == digest {
 			return true
 		}
@@ -118,7 +114,7 @@ func (s *trustSender) dueMessages(v *engine.View, now time.Time) (calls []core.C
 			data := s.trust.Sign(core.ExecKey(v.Cluster(), t.Id))
 			calls = append(calls, core.MessageExecutor{Agent: t.Agent, Executor: t.Executor(), Data: data})
 			size += len(data)
-			attempts.add(t, now)
+			attempts.add(now)
 		}
 		unconfirmed[t.Id] = attempts
 		return true
@@ -130,11 +126,7 @@ func (s *trustSender) dueMessages(v *engine.View, now time.Time) (calls []core.C
 	return calls
 }
 
-func (a *trustAttempts) add(t *record.Task, now time.Time) {
-	backoff := trustRetries
-	if t.TrustDigest == 0 {
-		backoff = silentTrustRetries
-	}
+func (a *trustAttempts) add(now time.Time) {
 	a.count++
-	a.retryAt = now.Add(backoff.Delay(a.count))
+	a.retryAt = now.Add(trustRetries.Delay(a.count))
 }

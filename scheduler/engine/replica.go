@@ -217,6 +217,9 @@ func (r *replica) put(v *View, key string, m record.Message) {
 		if m.ArtifactReason != nil {
 			r.names.intern(m.ArtifactReason)
 		}
+		if m.ExecutorVersion != nil {
+			r.names.intern(m.ExecutorVersion)
+		}
 		m.PlacedOn = r.attributes.Intern(m.PlacedOn)
 	case *record.Run:
 		r.names.intern(&m.Job, &m.Group, &m.RequestedBy)

@@ -46,7 +46,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
 		CreatedAt: millis(d.CreatedAt), EndedAt: record.OptionalTime(d.EndedAt), Signatures: resolve.Signatures(d),
 		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d), HealthSkipped: d.HealthSkipped,
-		Secrets: d.Secrets, EndedBy: d.EndedBy, Diagnosis: diagnose.OfDeploy(d, ""),
+		Defaults: d.Edition(), Secrets: d.Secrets, EndedBy: d.EndedBy, Diagnosis: diagnose.OfDeploy(d, ""),
 	}
 }
 

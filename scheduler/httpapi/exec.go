@@ -88,11 +88,8 @@ func (s execHandlers) checkSidecar(t *record.Task, name string) string {
 			names = append(names, sidecar.Name)
 		}
 	}
-	switch {
-	case !slices.Contains(names, name):
+	if !slices.Contains(names, name) {
 		return "is not a sidecar of the task, which has " + strings.Join(names, ", ")
-	case t.Started && !t.ServesExec:
-		return "needs a newer executor than this task's: restart the task"
 	}
 	return ""
 }

@@ -162,7 +162,7 @@ func (x *execution) volumeJob() *record.Job {
 // start starts a command through the task's executor. The agent starts it if that executor is too old, or cannot reach
 // this scheduler. stop cancels ctx.
 func (x *execution) start(ctx context.Context, stop func(error), c taskexec.Command) (*taskexec.Process, error) {
-	if !x.task.ServesExec && !x.task.Docker {
+	if !x.task.ServesExec && !x.task.Docker && c.Sidecar == "" {
 		return taskexec.StartThroughAgent(ctx, x.agents, x.task, x.spec, c)
 	}
 	p, err := x.startThroughExecutor(ctx, stop, c)

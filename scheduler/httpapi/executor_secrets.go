@@ -42,7 +42,7 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 	}
 	needsGrants := spec.UsesBuckets() && !req.Again
 	if needsGrants {
-		if err := s.checkBuckets(spec, req); err != nil {
+		if err := s.checkBuckets(spec); err != nil {
 			return nil, err
 		}
 	}
@@ -120,11 +120,7 @@ func (s probeHandlers) authenticateExecutor(v *engine.View, task, proof string) 
 
 // checkBuckets decides whether a task with s3:// artifacts may start. Its executor asks before it opens the cache, and
 // the result does not depend on the store or its credentials.
-func (s probeHandlers) checkBuckets(spec *api.Spec, req *api.SecretsRequest) error {
-	if !req.SupportsBuckets {
-		return newProblem(http.StatusConflict, "this perigee-executor is too old for s3:// artifacts: "+
-			"an operator must upgrade the one at executor.path or executor.url").withKind("conflict")
-	}
+func (s probeHandlers) checkBuckets(spec *api.Spec) error {
 	for _, a := range spec.Artifacts {
 		if !s3uri.Is(a.URI) {
 			continue

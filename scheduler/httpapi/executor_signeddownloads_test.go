@@ -31,7 +31,6 @@ func testBuckets_RequestsOfExecutors(t *testing.T) {
 	rejection := func(status int, path, key, uri string) string {
 		return w.do("POST", path, fmt.Sprintf(`{"task":%q,"key":%q,"uri":%q}`, task, key, uri)).problem(status).Detail
 	}
-	require.Contains(t, rejection(http.StatusConflict, api.SecretsPath, key, ""), "perigee-executor is too old")
 	require.Contains(t, rejection(http.StatusForbidden, api.DownloadPath, "wrong", uri), "not that of this task")
 	require.Contains(t, rejection(http.StatusForbidden, api.DownloadPath, key, uri+"2"), "not an artifact of this task")
 	require.Contains(t, rejection(http.StatusConflict, api.DownloadPath, key, uri), "already has its artifacts")

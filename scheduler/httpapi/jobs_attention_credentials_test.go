@@ -1,7 +1,6 @@
 package httpapi_test
 
 import (
-	"encoding/pem"
 	"fmt"
 	"testing"
 	"time"
@@ -32,36 +31,6 @@ func testAttention_WaitForSecrets(t *testing.T) {
 	require.Contains(t, w.attention(job)[0].Message, update.Message)
 }
 
-func TestAttention_ExecutorWithoutNewCA(t *testing.T) {
-	bubble.Run(t, testAttention_ExecutorWithoutNewCA)
-}
-func testAttention_ExecutorWithoutNewCA(t *testing.T) {
-	const job = "web/prod/shop"
-	w := begin(t)
-	setCA := func(certificates ...string) (trust api.Trust) {
-		for _, c := range certificates {
-			trust.CA += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte(c)}))
-		}
-		_, _, err := w.engine.Do(ctx, core.Request{Op: core.SetTrust{Trust: trust}})
-		require.NoError(t, err)
-		return trust
-	}
-	setCA("retired", "old")
-	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"}}`)
-	task := w.awaitRunning(job, 1)[0].ID
-	require.Empty(t, w.reportAttention(time.Minute))
-	setCA("old")
-	require.Empty(t, w.reportAttention(time.Minute), "removing a CA breaks no task")
-	trust := setCA("old", "new")
-	require.Equal(t, credentialsRaised, w.reportAttention(time.Minute))
-	require.Contains(t, w.attention(job)[0].Message, "perigee bounce "+job)
-
-	update := w.mesos.update(task, core.MesosRunning, &api.Report{Phase: api.PhaseRun, TrustDigest: trust.Digest()})
-	update.UUID = []byte("confirms")
-	w.deliver(update)
-	require.Empty(t, w.attention(job))
-}
-
 func TestAttention_TokensNotRenewed(t *testing.T) { bubble.Run(t, testAttention_TokensNotRenewed) }
 func testAttention_TokensNotRenewed(t *testing.T) {
 	w := beginIdentity(t)
@@ -73,27 +42,6 @@ func testAttention_TokensNotRenewed(t *testing.T) {
 	require.Contains(t, w.must("GET", "/v1/jobs/"+robot, "", w.admin).body, "no longer renews its identity tokens")
 	w.tokens(w.proof(w.task))
 	require.Equal(t, credentialsResolved, w.reportAttention(2*time.Minute))
-}
-
-func TestAttention_ExecutorWithoutNewMesosCA(t *testing.T) {
-	bubble.Run(t, testAttention_ExecutorWithoutNewMesosCA)
-}
-func testAttention_ExecutorWithoutNewMesosCA(t *testing.T) {
-	const job = "web/prod/shop"
-	w := begin(t)
-	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"}}`)
-	task := w.awaitRunning(job, 1)[0].ID
-	require.Empty(t, w.reportAttention(time.Minute))
-	trust := api.Trust{AgentCA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("new")}))}
-	_, _, err := w.engine.Do(ctx, core.Request{Op: core.SetTrust{Trust: trust}})
-	require.NoError(t, err)
-	require.Equal(t, credentialsRaised, w.reportAttention(time.Minute))
-	require.Regexp(t, "mesos.ca.*perigee bounce "+job, w.attention(job)[0].Message)
-
-	update := w.mesos.update(task, core.MesosRunning, &api.Report{Phase: api.PhaseRun, TrustDigest: trust.Digest()})
-	update.UUID = []byte("confirms")
-	w.deliver(update)
-	require.Empty(t, w.attention(job))
 }
 
 func TestAttention_LostAPIURL(t *testing.T) {

@@ -71,7 +71,7 @@ func deploysSpec(d *record.Deploy, spec *api.Spec) bool {
 	if err != nil || spec == nil {
 		return false
 	}
-	return !slices.ContainsFunc(api.Diff(stored.WithDefaults(), spec.WithDefaults()), func(c api.SpecChange) bool {
+	return !slices.ContainsFunc(api.DiffOf(d.Edition(), *stored, *spec), func(c api.SpecChange) bool {
 		isPinned := strings.HasPrefix(fmt.Sprint(c.Old), fmt.Sprint(c.New)+"@sha256:")
 		return c.Field != "instances" && !isPinned
 	})

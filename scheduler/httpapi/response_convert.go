@@ -38,7 +38,7 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 		DetailedState: attention.JobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
 		ActiveRuns: facts.Active, WaitingRuns: facts.Waiting, Builds: s.buildsOf(v, r, facts).List,
 		LastResult: attention.LastResult(r), Health: attention.JobHealth(v, r, facts, problems),
-		Attention: callerOf(ctx).redactAttention(problems),
+		Attention: callerOf(ctx).redactAttention(problems), Defaults: current.Edition(),
 	}
 	unconfirmed := unconfirmedTasks(v, r.Key)
 	j.Tasks.Unconfirmed = len(unconfirmed)
@@ -126,8 +126,8 @@ func (s *handlerDeps) apiTask(ctx context.Context, v *engine.View, r *record.Tas
 		State: enumName(taskStates, int32(r.State)), Ready: engine.IsServing(v.Job(r.Job), r),
 		Message: callerOf(ctx).withoutPreemptor(r.Message), Reason: r.Reason, Check: r.Check,
 		CheckFailures: int(r.CheckFailures), ReadyCheck: r.GetReadyCheck(), ReadyFailures: int(r.ReadyFailures),
-		ReadyWait: readyWaitOf(r),
-		Agent:     r.Agent, Host: r.Host, CreatedAt: millis(r.CreatedAt),
+		ReadyWait: readyWaitOf(r), Executor: r.ExecutorRelease(),
+		Agent: r.Agent, Host: r.Host, CreatedAt: millis(r.CreatedAt),
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),
 		ReadyAt: record.OptionalTime(r.ReadyAt), EndedAt: record.OptionalTime(r.EndedAt), Sandbox: r.SandboxDir(),
 		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs), Artifacts: r.Artifacts(),

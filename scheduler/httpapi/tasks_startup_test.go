@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -107,21 +106,14 @@ func TestStartup_ArtifactsAndTheDiskLimit(t *testing.T) {
 }
 func testStartup_ArtifactsAndTheDiskLimit(t *testing.T) {
 	const job = "web/prod/hello"
-	const spec = `{"kind":"service","instances":2,"command":"./app","artifacts":[{"uri":"file:///app"%s}],
+	const spec = `{"kind":"service","instances":2,"command":"./app","artifacts":[{"uri":"file:///app"}],
 		"resources":{"cpus":0.1,"memory":"64MiB","disk":"20MiB"}}`
 	w := begin(t)
-	warnings := func(setting string) string { return fmt.Sprint(w.plan(job, fmt.Sprintf(spec, setting)).Warnings) }
-	w.put(job, fmt.Sprintf(spec, ""))
+	w.put(job, spec)
 	tasks := w.awaitRunning(job, 2)
 	w.report(tasks[0].ID, core.MesosRunning, api.StartupTimes{}, &api.ArtifactReport{Method: api.ArtifactsCopy})
-	bubble.Advance(time.Second)
-	require.NotContains(t, warnings(""), "mounted artifacts")
 	w.report(tasks[1].ID, core.MesosRunning, api.StartupTimes{}, &api.ArtifactReport{Method: api.ArtifactsOverlay})
 	bubble.Advance(time.Second)
-	require.Contains(t, warnings(""), "mounted artifacts")
-	require.NotContains(t, warnings(`,"copy":false`), "mounted artifacts")
-	withoutDisk := strings.Replace(fmt.Sprintf(spec, ""), `,"disk":"20MiB"`, "", 1)
-	require.Contains(t, fmt.Sprint(w.plan(job, withoutDisk).Warnings), "Their replacements get copies")
 
 	exceedDisk := func(id string) (message string) {
 		u := w.mesos.update(id, core.MesosFailed, nil)

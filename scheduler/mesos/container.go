@@ -11,7 +11,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 )
 
 const (
@@ -127,15 +126,10 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		return launch.Definition
 	}
 	extra := struct {
-		Key                  string              `json:"key,omitempty"`
-		Pulls                map[string]api.Pull `json:"pulls,omitempty"`
-		NeedsVolumes         bool                `json:"TASK,omitempty"`
-		NeedsProcessSettings bool                `json:"JOB,omitempty"`
-		NeedsChecks          bool                `json:"HOST,omitempty"`
-		Unlisted             bool                `json:"unlisted,omitempty"`
-	}{Key: launch.Key, Pulls: map[string]api.Pull{}, NeedsVolumes: len(launch.Volumes) > 0,
-		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec), NeedsChecks: admit.NeedsChecks(launch.Spec),
-		Unlisted: startsUnlisted(launch.Spec)}
+		Key      string              `json:"key,omitempty"`
+		Pulls    map[string]api.Pull `json:"pulls,omitempty"`
+		Unlisted bool                `json:"unlisted,omitempty"`
+	}{Key: launch.Key, Pulls: map[string]api.Pull{}, Unlisted: startsUnlisted(launch.Spec)}
 	if l.proof != nil && launch.Key != "" {
 		extra.Key = l.proof(launch.Key)
 	}
@@ -151,8 +145,7 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		}
 		extra.Pulls[*g.Image] = p
 	}
-	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.NeedsVolumes && !extra.NeedsProcessSettings &&
-		!extra.NeedsChecks && !extra.Unlisted {
+	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.Unlisted {
 		return launch.Definition
 	}
 	text, err := json.Marshal(extra)

@@ -120,14 +120,10 @@ func (x *Restored) GetRecordsInstances() bool {
 
 // Trust describes the api.Trust that the leader gives to executors.
 type Trust struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Digest            uint32                 `protobuf:"fixed32,1,opt,name=digest,proto3" json:"digest,omitempty"`
-	Fingerprints      []uint64               `protobuf:"fixed64,2,rep,packed,name=fingerprints,proto3" json:"fingerprints,omitempty"`             // of the certificates in api.tls.ca
-	AddedAt           int64                  `protobuf:"varint,3,opt,name=added_at,proto3" json:"added_at,omitempty"`                             // when api.tls.ca last gained a certificate; 0 if no leader has seen that
-	AgentFingerprints []uint64               `protobuf:"fixed64,4,rep,packed,name=agent_fingerprints,proto3" json:"agent_fingerprints,omitempty"` // like fingerprints, for mesos.ca
-	AgentAddedAt      int64                  `protobuf:"varint,5,opt,name=agent_added_at,proto3" json:"agent_added_at,omitempty"`                 // like added_at, for mesos.ca
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        uint32                 `protobuf:"fixed32,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Trust) Reset() {
@@ -163,34 +159,6 @@ func (*Trust) Descriptor() ([]byte, []int) {
 func (x *Trust) GetDigest() uint32 {
 	if x != nil {
 		return x.Digest
-	}
-	return 0
-}
-
-func (x *Trust) GetFingerprints() []uint64 {
-	if x != nil {
-		return x.Fingerprints
-	}
-	return nil
-}
-
-func (x *Trust) GetAddedAt() int64 {
-	if x != nil {
-		return x.AddedAt
-	}
-	return 0
-}
-
-func (x *Trust) GetAgentFingerprints() []uint64 {
-	if x != nil {
-		return x.AgentFingerprints
-	}
-	return nil
-}
-
-func (x *Trust) GetAgentAddedAt() int64 {
-	if x != nil {
-		return x.AgentAddedAt
 	}
 	return 0
 }
@@ -349,13 +317,9 @@ const file_scheduler_record_state_proto_rawDesc = "" +
 	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
 	"\x06secret\x18\x14 \x01(\fR\x06secret\x12,\n" +
-	"\x11records_instances\x18\x15 \x01(\bR\x11records_instances\"\xb7\x01\n" +
+	"\x11records_instances\x18\x15 \x01(\bR\x11records_instances\"%\n" +
 	"\x05Trust\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\aR\x06digest\x12\"\n" +
-	"\ffingerprints\x18\x02 \x03(\x06R\ffingerprints\x12\x1a\n" +
-	"\badded_at\x18\x03 \x01(\x03R\badded_at\x12.\n" +
-	"\x12agent_fingerprints\x18\x04 \x03(\x06R\x12agent_fingerprints\x12&\n" +
-	"\x0eagent_added_at\x18\x05 \x01(\x03R\x0eagent_added_at\"r\n" +
+	"\x06digest\x18\x01 \x01(\aR\x06digestJ\x04\b\x02\x10\x06\"r\n" +
 	"\n" +
 	"Quarantine\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +

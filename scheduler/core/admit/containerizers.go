@@ -131,3 +131,21 @@ func (c *checker) absentContainerizers() []api.Containerizer {
 	}
 	return c.absent
 }
+
+func hasVolumeAliases(s *api.Spec) bool {
+	return slices.ContainsFunc(s.Volumes, func(v api.Volume) bool { return v.SameAs != "" })
+}
+
+func hasOwners(s *api.Spec) bool {
+	return hasValue(s.Files, func(f api.ConfigFile) bool { return f.Owner != "" }) ||
+		hasValue(s.Secrets, func(ref api.Secret) bool { return ref.Owner != "" })
+}
+
+func hasValue[V any](m map[string]V, matches func(V) bool) bool {
+	for _, v := range m {
+		if matches(v) {
+			return true
+		}
+	}
+	return false
+}

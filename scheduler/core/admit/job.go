@@ -21,7 +21,8 @@ type Lookups map[string]Lookup
 // Unit is one job that a spec deploys. It must not be modified.
 type Unit struct {
 	Spec      *api.Spec
-	Canonical []byte // canonical JSON of Spec
+	Canonical []byte              // canonical JSON of Spec
+	Defaults  api.DefaultsEdition // of Parsed
 	Lookup
 	Parsed
 	// Matched is Requirements.MatchAgents for a per-agent service, as of the request. It may be nil.
@@ -51,6 +52,7 @@ func Expand(spec *api.Spec, lookups Lookups) (*Job, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", u.Spec.Job, err)
 		}
+		u.Defaults = api.CurrentDefaults
 		u.Lookup = lookups[u.Task]
 		if u.isBefore {
 			u.Lookup = units[0].Lookup

@@ -31,10 +31,26 @@ func (u *Unit) parseAfter(other *Unit) (err error) {
 		u.ImageConfig = api.ParseImageConfig(u.Image)
 		u.ImageConfig.Env = nil
 	}
-	u.Full = new(u.Spec.WithImageHealth(u.ImageConfig).WithDefaults())
+	u.fillDefaults()
 	if u.Full.Schedule != nil {
 		u.Timeline, u.ScheduleErr = interval.NewTimeline(nil, u.Full.Schedule)
 	}
 	u.Requirements, err = placement.ParseRequirements(u.Full)
 	return err
+}
+
+func (u *Unit) fillDefaults() {
+	u.Full = new(u.Spec.WithImageHealth(u.ImageConfig).WithDefaultsOf(u.Defaults))
+}
+
+// WithDefaultsOf returns a parsed unit with the defaults of an edition. It shares Requirements and Timeline with u,
+// since no edition changes them.
+func (u *Unit) WithDefaultsOf(edition api.DefaultsEdition) *Unit {
+	if u.Defaults == edition {
+		return u
+	}
+	other := *u
+	other.Defaults = edition
+	other.fillDefaults()
+	return &other
 }

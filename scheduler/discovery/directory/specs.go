@@ -12,7 +12,7 @@ import (
 // Specs caches parsed specs by digest. They never change, and a list needs one for every job.
 type Specs struct {
 	mu     sync.RWMutex
-	parsed map[string]*ParsedSpec
+	parsed map[specKey]*ParsedSpec
 }
 
 // ParsedSpec is a spec with its defaults and, if it has one, its parsed schedule.
@@ -33,22 +33,28 @@ func (p *ParsedSpec) Build() buildname.Build {
 // maxSpecs bounds the cache. Beyond it, the whole cache is cleared.
 const maxSpecs = 20_000
 
+type specKey struct {
+	digest   string
+	defaults api.DefaultsEdition
+}
+
 // NewSpecs returns an empty cache.
-func NewSpecs() *Specs { return &Specs{parsed: map[string]*ParsedSpec{}} }
+func NewSpecs() *Specs { return &Specs{parsed: map[specKey]*ParsedSpec{}} }
 
 // Get returns the spec of a deploy, or nil if there is none or it has the format of a newer version.
 func (s *Specs) Get(d *record.Deploy) *ParsedSpec {
 	if d == nil {
 		return nil
 	}
+	key := specKey{d.Digest, d.Edition()}
 	s.mu.RLock()
-	p, known := s.parsed[d.Digest]
+	p, known := s.parsed[key]
 	s.mu.RUnlock()
 	if known {
 		return p
 	}
 	if spec, err := api.ParseSpec(d.Spec); err == nil {
-		p = &ParsedSpec{Spec: spec.WithDefaults()}
+		p = &ParsedSpec{Spec: spec.WithDefaultsOf(key.defaults)}
 		if sch := p.Spec.Schedule; sch != nil {
 			p.Schedule, _ = cron.Parse(sch.Cron, sch.Zone)
 		}
@@ -58,7 +64,7 @@ func (s *Specs) Get(d *record.Deploy) *ParsedSpec {
 	if len(s.parsed) >= maxSpecs {
 		clear(s.parsed)
 	}
-	s.parsed[d.Digest] = p
+	s.parsed[key] = p
 	return p
 }
 

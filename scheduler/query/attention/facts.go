@@ -59,6 +59,7 @@ type Facts struct {
 	sourceProblems            []api.Attention
 	teardownProblems          []api.Attention
 	credentials               credentialFacts
+	unsupportedExecutor       *record.Task // the oldest live task with one
 
 	// Builds caches the job's builds. The first reader that needs them stores them.
 	Builds atomic.Pointer[Builds]
@@ -80,7 +81,7 @@ func WantedInstances(r *record.Job, f *Facts) int {
 
 // currentTaskProblems returns the problems of the job's live tasks, also those that cannot be cached.
 func (f *Facts) currentTaskProblems(v *engine.View, now time.Time) []api.Attention {
-	all := slices.Concat(f.taskProblems, f.credentials.problems(v.Cluster(), now))
+	all := slices.Concat(f.taskProblems, f.credentials.problems(now), executorProblems(f.unsupportedExecutor))
 	for i := range all {
 		if all[i].Reason != api.AttentionTasksFailing {
 			continue
@@ -118,6 +119,9 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 			f.afterCrashes = t
 		}
 		f.credentials.add(cluster, t)
+		if hasUnsupportedExecutor(t) {
+			f.unsupportedExecutor = launchedFirst(f.unsupportedExecutor, t)
+		}
 		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
 		f.Pinned = f.Pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {

@@ -10,20 +10,15 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-const (
-	// maxCredentialWait is how long after its launch a task may wait for secrets without needing attention.
-	maxCredentialWait = 2 * time.Minute
-	// trustGracePeriod is the time for an executor that had no CA to confirm its first.
-	trustGracePeriod = 10 * time.Second
-)
+// maxCredentialWait is how long after its launch a task may wait for secrets without needing attention.
+const maxCredentialWait = 2 * time.Minute
 
 // credentialFacts has a job's oldest live task in each condition, or nil. Whether that is a problem also depends on the
-// time and on the cluster, which change without the job.
+// time, which changes without the job.
 type credentialFacts struct {
 	waiting       *record.Task // for its secrets or first identity tokens
 	blocked       *record.Task // its expiring variables cannot be read again
 	lostKeys      *record.Task
-	unknownTrust  *record.Task // its executor has reported no CA
 	tokensOverdue *record.Task
 	lostAPI       *record.Task
 }
@@ -43,9 +38,6 @@ func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
 	if core.HasLostKeys(c, t) {
 		f.lostKeys = launchedFirst(f.lostKeys, t)
 	}
-	if t.TrustDigest == 0 {
-		f.unknownTrust = launchedFirst(f.unknownTrust, t)
-	}
 	if t.TokensOverdue {
 		f.tokensOverdue = launchedFirst(f.tokensOverdue, t)
 	}
@@ -63,23 +55,11 @@ func launchedFirst(a, b *record.Task) *record.Task {
 }
 
 // problems returns at most one problem, and prefers a cause to its symptoms.
-func (f *credentialFacts) problems(c *record.Cluster, now time.Time) []api.Attention {
+func (f *credentialFacts) problems(now time.Time) []api.Attention {
 	if t := f.lostKeys; t != nil {
 		return credentialProblem(t, "has keys that a restore has dropped, so its routing, uploads, identity and exec "+
 			"fail; "+replacementAdvice(t),
 			diagnoseLostKeys(t))
-	}
-	trust := c.GetTrust()
-	if t := f.unknownTrust; t != nil && hasMissedCA(t, trust.GetAgentFingerprints(), trust.GetAgentAddedAt(), now) {
-		return credentialProblem(t, "has an older executor that cannot learn the new CA in mesos.ca, so the task is "+
-			"lost once its agent uses that; "+replacementAdvice(t),
-			diagnoseMissedCA(t, "mesos.ca", "The task is lost once its agent uses the new CA."))
-	}
-	if t := f.unknownTrust; t != nil && hasMissedCA(t, trust.GetFingerprints(), trust.GetAddedAt(), now) {
-		return credentialProblem(t, "has an older executor that cannot learn the new CA in api.tls.ca, so its "+
-			"secrets, uploads, identity and exec fail once schedulers use that; "+replacementAdvice(t),
-			diagnoseMissedCA(t, "api.tls.ca",
-				"Its secrets, uploads, identity and exec fail once schedulers use the new CA."))
 	}
 	if t := f.tokensOverdue; t != nil {
 		return credentialProblem(t, "no longer renews its identity tokens, and the file stderr in its executor's "+
@@ -96,11 +76,6 @@ func (f *credentialFacts) problems(c *record.Cluster, now time.Time) []api.Atten
 			diagnose.Because(diagnose.OfCredentialWait(t), "The task does not start."))
 	}
 	return nil
-}
-
-func hasMissedCA(t *record.Task, fingerprints []uint64, addedAt int64, now time.Time) bool {
-	hasCA := len(fingerprints) > 0
-	return hasCA && t.LaunchedAt < addedAt && now.Sub(millis(addedAt)) >= trustGracePeriod
 }
 
 func describeLostAPI(t *record.Task) string {
@@ -127,11 +102,6 @@ func replacementAdvice(t *record.Task) string {
 func diagnoseLostKeys(t *record.Task) api.Diagnosis {
 	return needsReplacement(t, "A restore has dropped the keys of a task.",
 		"Its routing, uploads, identity and exec fail.")
-}
-
-func diagnoseMissedCA(t *record.Task, setting, consequence string) api.Diagnosis {
-	return needsReplacement(t, "A task has an older executor that cannot learn the new CA in `"+setting+"`.",
-		consequence)
 }
 
 func diagnoseOverdueTokens(t *record.Task) api.Diagnosis {

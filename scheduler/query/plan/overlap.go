@@ -19,8 +19,9 @@ func (p *planner) checkOverlap() {
 	}
 	newest[p.generation(p.job.Stable)] = p.job.Stable
 	for _, number := range newest {
-		old, err := api.ParseSpec(p.state.Deploy(p.Job, number).GetSpec())
-		if err == nil && steps.ForbidsOverlap(new(old.WithDefaults()), &p.spec) {
+		d := p.state.Deploy(p.Job, number)
+		old, err := api.ParseSpec(d.GetSpec())
+		if err == nil && steps.ForbidsOverlap(new(old.WithDefaultsOf(d.Edition())), &p.spec) {
 			p.inheritsStopFirst = true
 			p.Warnings = append(p.Warnings, steps.InheritedStopFirstWarning)
 			return

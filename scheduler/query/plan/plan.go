@@ -82,15 +82,21 @@ type planner struct {
 }
 
 func newPlanner(s State, o *core.Observed, spec *api.Spec, images map[string]*api.ImageConfig) *planner {
-	return &planner{
+	p := &planner{
 		Plan:      api.Plan{Job: spec.Job},
 		state:     s,
 		observed:  o,
 		images:    images,
 		job:       s.Job(spec.Job),
 		submitted: spec,
-		spec:      spec.WithImageHealth(cmp.Or(images[spec.Job], &api.ImageConfig{})).WithDefaults(),
 	}
+	p.spec = p.withImageHealth().WithDefaults()
+	return p
+}
+
+// withImageHealth returns the submitted spec with the health checks of its images, but without defaults.
+func (p *planner) withImageHealth() api.Spec {
+	return p.submitted.WithImageHealth(cmp.Or(p.images[p.Job], &api.ImageConfig{}))
 }
 
 // slot is an instance with its live, placed tasks.
@@ -110,10 +116,13 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 	p.From = p.job.RequestedDeploy(rollout)
 	target := p.state.Deploy(p.Job, p.From)
 	p.mixed = rollout == nil && (p.mixed || target.AwaitsBefore())
+	edition := api.CurrentDefaults
 	if target != nil {
 		if old, err := api.ParseSpec(target.Spec); err == nil {
-			full := old.WithImageHealth(api.ParseImageConfig(target.Image)).WithDefaults()
-			p.old = &full
+			p.old = new(old.WithImageHealth(api.ParseImageConfig(target.Image)).WithDefaultsOf(target.Edition()))
+			next := p.withImageHealth()
+			edition = steps.DefaultsAfter(p.old, target.Edition(), &next)
+			p.spec = next.WithDefaultsOf(edition)
 		}
 	}
 	var current *api.Spec // with the number of instances of its file
@@ -142,7 +151,10 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 		p.Changes = []api.SpecChange{{Field: "kind", Old: string(p.old.Kind), New: string(p.spec.Kind)}}
 		p.Fit.Summary = "not checked"
 	case p.old != nil:
-		p.Changes = append(api.Diff(*p.old, p.spec), more...)
+		next := p.withImageHealth()
+		next.Instances = p.spec.Instances
+		p.Changes = slices.Concat(api.DiffOf(target.Edition(), *p.old, next), more,
+			api.DefaultChanges(next, target.Edition(), edition))
 	}
 	if isRepeated := rollout.IsBefore() && len(p.Changes) == 0; !isRepeated {
 		p.Warnings = steps.TimedScaleWarnings(p.job, current, submitted)

@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 // by its contents. Comments start with "#".
 //
 //	> agent a1 cpus=4 mem=8192 [used=2] [offers=1.5] [ports=3] [inactive] [barred=N] [rack=r1]
-//	> job {spec} [deploy=N] [instances=N] [paused] [removing] [state=failed]
+//	> job {spec} [deploy=N] [defaults=N] [instances=N] [paused] [removing] [state=failed]
 //	> tasks FIRST-LAST AGENT [deploy=N] [ports=N] [stopping]     running ones of the job
 //	> rollout N [keeping]                   a deploy is in progress, or keeps its old set
 //	> production STAGE...
@@ -268,7 +268,8 @@ func (w *world) put(text string) {
 	spec := w.spec(text)
 	canonical, err := spec.Canonical()
 	require.NoError(w, err)
-	d := &record.Deploy{Job: spec.Job, Number: 1, Spec: canonical, State: record.DeployState_DEPLOY_STATE_SUCCEEDED}
+	d := &record.Deploy{Job: spec.Job, Number: 1, Spec: canonical, State: record.DeployState_DEPLOY_STATE_SUCCEEDED,
+		Defaults: uint32(api.CurrentDefaults)}
 	w.job = &record.Job{Key: spec.Job, Instances: 1}
 	if spec.Instances != nil {
 		w.job.Instances = uint32(*spec.Instances)
@@ -279,6 +280,8 @@ func (w *world) put(text string) {
 			d.Number = uint32(w.number(value))
 		case "instances":
 			w.job.Instances = uint32(w.number(value))
+		case "defaults":
+			d.Defaults = uint32(w.number(value))
 		case "paused":
 			w.job.Paused = true
 		case "removing":
@@ -367,7 +370,11 @@ func write(out *strings.Builder, p api.Plan) {
 	for _, c := range p.Changes {
 		a, _ := json.Marshal(c.Old)
 		b, _ := json.Marshal(c.New)
-		line("change %s: %s -> %s, restart %t", c.Field, a, b, c.Restart)
+		what := "change"
+		if c.Default {
+			what = "default"
+		}
+		line("%s %s: %s -> %s, restart %t", what, c.Field, a, b, c.Restart)
 	}
 	if m := p.Memory; m != nil {
 		line("memory by %v: %d known, from %s to %s; %s for others", m.By, m.Known, m.Least, m.Most, m.First)

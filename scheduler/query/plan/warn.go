@@ -18,7 +18,6 @@ func (p *planner) warnf(format string, args ...any) {
 
 // addWarnings adds the warnings that a user should read before deploying the spec.
 func (p *planner) addWarnings() {
-	p.checkMountedArtifacts()
 	if p.Action == api.PlanNone {
 		return
 	}

@@ -125,7 +125,8 @@ func (r *Resolver) findGone(
 	seen, checker, copies := map[string]bool{}, newArtifactChecker(r.Stores), r.storedCopies(v, d)
 	// Before a task stops first, core checks the registry, but not the stores of artifacts.
 	current := r.Specs.Get(v.Deploy(d.Job, v.Job(d.Job).GetDeploy()))
-	checker.needsStores = stopsFirst(spec) || current != nil && stopsFirst(&current.Spec)
+	checker.needsStores = stopsFirst(new(spec.WithDefaultsOf(d.Edition()))) ||
+		current != nil && stopsFirst(&current.Spec)
 	firstSeen := func(name string) bool {
 		dup := seen[name]
 		seen[name] = true
@@ -159,8 +160,9 @@ func (r *Resolver) findGone(
 	return problems, slices.Compact(warnings)
 }
 
+// stopsFirst takes a spec with its defaults.
 func stopsFirst(spec *api.Spec) bool {
-	return spec.Kind == api.KindService && spec.WithDefaults().Update.StopFirst
+	return spec.Kind == api.KindService && spec.Update.StopFirst
 }
 
 // outageWarning describes an image or artifact whose server is down. That must not block the repair of a service.
