@@ -2,11 +2,15 @@ package fault
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
-	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,57 +19,111 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 )
 
-// TestLastRelease upgrades three schedulers from the last release under load, and downgrades them again. Each version
-// leads standbys of the other, and controls executors of the other.
+// TestLastRelease upgrades three schedulers from the last release under load, during a deploy and a workflow.
 func TestLastRelease(t *testing.T) {
 	testtier.Require(t, testtier.All)
 	t.Parallel()
 	released, err := program.LastRelease("../..", releaseDir())
 	require.NoError(t, err)
 	w := beginOnRelease(t, released)
-	before, checkProcesses := w.liveTasks(lone)
 	a, b, c := w.schedulers[0], w.schedulers[1], w.schedulers[2]
-
 	w.makeLeader(a)
+	w.storeSecret()
 	w.useVolume(1)
-	finishRun := w.holdRun("upgrade")
+	finishWorkflow := w.holdWorkflow()
+	deploy := w.beginHeld(heldDeploy{name: "rolling", update: `"batch":[1]`, enter: (*heldService).deployStuck, serves: 2})
+	requireSameTasks := w.watchTasks(lone, web, db)
+	deployTasks := deploy.keptTasks()
+
 	w.rollTo(built.perigee, b, c)
 	w.edit("the release leads upgraded standbys")
-	w.requireRejected(http.StatusUnprocessableEntity, "unknown field")
-	w.makeLeader(b)
-	w.edit("this version leads a standby of the release")
-	w.requireRejected(http.StatusConflict, "upgrade them first")
+	status, err := a.Scheduler(t.Context())
+	require.NoError(t, err)
+	require.Len(t, status.UsableFeatures, 41, "the release still uses all of its features")
+	epoch := w.epoch(a)
+	require.NoError(t, program.Command(".", nil, built.perigee, "scheduler", "step-down", "--api", b.url))
+	w.edit("the release leads again, although upgraded standbys were next")
+	require.Same(t, a, w.leader())
+	require.Equal(t, epoch+1, w.epoch(a))
+	require.Empty(t, w.upgradeBackups())
+
 	w.rollTo(built.perigee, a)
-	finishRun()
-	w.awaitSucceeded("upgrade")
+	w.edit("all are upgraded")
+	requireSameTasks()
+	require.Equal(t, deployTasks, deploy.keptTasks())
+	deploy.setFlag("open")
+	deploy.requireFinished()
+	finishWorkflow()
 	w.replaceExecutor(released, built.perigee)
 	w.useVolume(2)
-	w.useNewFeatures()
 	w.audit()
-
-	w.makeLeader(b)
-	finishRun = w.holdRun("downgrade")
-	w.rollTo(released, a, c)
-	w.edit("this version leads downgraded standbys")
-	w.requireRejected(http.StatusConflict, "upgrade them first")
-	w.compact() // the release must also read this version's snapshot
-	w.rollTo(released, b)
-	w.makeLeader(b)
-	w.edit("all run the release again")
-	finishRun()
-	w.awaitSucceeded("downgrade")
-	w.replaceExecutor(built.perigee, released)
-	w.useVolume(3)
-	w.audit()
-
-	after, _ := w.liveTasks(lone)
-	require.Equal(t, before, after, "tasks were replaced")
-	require.NoError(t, checkProcesses())
-	w.requireExecutor(lone, 1, released)
-	require.Len(t, w.effectsOf(web), 3*3, "each instance starts once per deploy")
 	t.Logf("%d acknowledged writes", len(w.responses.all()))
+
+	w.requireRefusal(a, released, "written by a newer Perigee")
+	require.Len(t, w.upgradeBackups(), 1)
+	require.NoError(t, program.Command(".", nil, released, "state", "inspect", w.upgradeBackups()[0], "--verify"))
+}
+
+// A standby reads the journal's layout only when it starts.
+func TestLastRelease_StandbyReturnsFromAPartition(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	w := beginOnRelease(t, released)
+	w.stopWrites()
+	a, b, absent := w.schedulers[0], w.schedulers[1], w.schedulers[2]
+	w.makeLeader(a)
+	requireSameTasks := w.watchTasks(web)
+	absent.cutZooKeeper()
+	for _, p := range absent.zookeeper {
+		_ = p.Expire() // fails for the proxies that the session did not use
+	}
+	w.rollTo(built.perigee, b, a)
+	leader := w.leader()
+	epoch := w.epoch(leader)
+
+	absent.restoreZooKeeper()
+	eventually(t, "the returning standby exits", func() error {
+		if absent.checkAlive() == nil {
+			return errors.New("it runs")
+		}
+		return nil
+	})
+	require.Contains(t, absent.Stderr.String(), "a newer Perigee has raised the journal to layout 3")
+	require.Same(t, leader, w.leader())
+	require.Equal(t, epoch, w.epoch(leader), "the leader was not fenced")
+	requireSameTasks()
+}
+
+// The release restores the backup from before the upgrade into a new journal.
+func TestLastRelease_GoBack(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	w := beginOnRelease(t, released)
+	w.stopWrites()
+	requireSameTasks := w.watchTasks(web)
+	w.upgradeAll()
+	w.edit("this change is lost")
+	backups := w.upgradeBackups()
+	require.Len(t, backups, 1)
+
+	for _, s := range w.schedulers {
+		s.end(syscall.SIGTERM)
+		s.args[slices.Index(s.args, "--journal-url")+1] += "-back"
+	}
+	w.restore(released, backups[0])
+	w.startAll(released)
+	w.awaitReady(web, 3)
+	requireSameTasks()
+	job, err := w.leader().Job(t.Context(), idle)
+	require.NoError(t, err)
+	require.Equal(t, "true", job.Spec.Command)
 }
 
 func releaseDir() string { return filepath.Join(built.dir, program.UniqueName("release")) }
@@ -73,8 +131,14 @@ func releaseDir() string { return filepath.Join(built.dir, program.UniqueName("r
 // beginOnRelease starts a world with the perigee of a release.
 func beginOnRelease(t *testing.T, released string) *world {
 	w := newStoppedWorld(t, sharedZooKeeper(t), shared.Chroot(t))
+	dir := filepath.Join(built.dir, program.UniqueName("schedulers"))
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	key := filepath.Join(dir, "key")
+	require.NoError(t, os.WriteFile(key, []byte(secrets.NewKey()+"\n"), 0o600))
 	for _, s := range w.schedulers {
 		s.binary = released
+		s.args = append(s.args, "--secrets-key", key)
+		s.args[slices.Index(s.args, "--history-url")+1] = "sqlite://" + filepath.Join(dir, s.name+".db")
 		i := slices.Index(s.args, "--executor-url") // without it, each version serves its own executor
 		s.args = slices.Delete(s.args, i, i+2)
 	}
@@ -82,71 +146,107 @@ func beginOnRelease(t *testing.T, released string) *world {
 	return w
 }
 
-// useVolume deploys a service for the nth time, with a larger volume and more CPUs. It runs only on the earlier data.
-func (w *world) useVolume(n int) {
-	w.Helper()
-	const job = "shop/prod/db"
-	spec := w.service(job, 1, "")
-	spec.Command = fmt.Sprintf("touch data/%d; test $(ls data/ | wc -l) = %[1]d || exit; %s", n, spec.Command)
-	spec.Health = &api.Health{Command: &api.CommandCheck{Command: "true"}, Timeout: api.Duration(timeout)}
-	spec.Resources.CPUs = float64(n) / 100
-	spec.Volumes = []api.Volume{{Name: "data", Path: "data", Size: api.Bytes(n) * api.MiB}}
-	w.awaitDeployed(job, w.put(spec).Deploy)
+// upgradeBackups returns the backups that the schedulers have saved beside their histories.
+func (w *world) upgradeBackups() []string {
+	args := w.schedulers[0].args
+	dir := filepath.Dir(strings.TrimPrefix(args[slices.Index(args, "--history-url")+1], "sqlite://"))
+	all, err := filepath.Glob(filepath.Join(dir, "*.backup"))
+	require.NoError(w, err)
+	return all
 }
 
-// newFeature is a job that the last release does not support, and a version of that job that it supports.
-type newFeature struct{ with, without *api.Spec }
-
-// newFeatures omits s3:// artifacts, which need a scheduler setting that the release rejects.
-func newFeatures() []newFeature {
-	small := api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}
-	idle := func(job string) *api.Spec {
-		return &api.Spec{Job: job, Kind: api.KindService, Instances: new(0), Command: "true", Resources: small}
-	}
-	workflow := func(undoes ...string) *api.Spec {
-		task := api.Spec{Command: "true", Resources: small}
-		tasks := map[string]*api.WorkflowTask{"create": {Spec: task}, "drop": {Spec: task, Undoes: undoes}}
-		return &api.Spec{Job: "new/test/teardown", Kind: api.KindWorkflow, Tasks: tasks}
-	}
-	private, ignoring := idle("new/test/private"), idle("new/test/ignoring")
-	private.Ports = []string{"app"}
-	private.PortMappings = map[string]api.PortMapping{"app": {Private: true}}
-	ignoring.Sidecars = []api.Sidecar{{Name: "logs", Command: "true"}}
-	ignoring.Update = &api.Update{IgnoreSidecars: []string{"logs"}}
-	return []newFeature{
-		{private, idle(private.Job)},
-		{ignoring, idle(ignoring.Job)},
-		{workflow("create"), workflow()},
-	}
+// requireRefusal stops a scheduler, and checks that another program does not start in its place.
+func (w *world) requireRefusal(s *scheduler, binary, reason string) {
+	w.Helper()
+	s.end(syscall.SIGTERM)
+	ctx, cancel := context.WithTimeout(w.Context(), timeout)
+	defer cancel()
+	output, err := exec.CommandContext(ctx, binary, append(s.args, "--api-listen", s.listen)...).CombinedOutput()
+	require.Error(w, err)
+	require.Contains(w, string(output), reason)
 }
 
-// requireRejected checks that no scheduler accepts a job with a new feature.
-func (w *world) requireRejected(status int, detail string) {
+// watchTasks returns a function that checks that the services still have the same tasks and processes.
+func (w *world) watchTasks(jobs ...string) (requireSame func()) {
 	w.Helper()
-	for _, feature := range newFeatures() {
-		for _, s := range w.schedulers {
-			problem := problemOf(s.tryPut(feature.with))
-			require.NotNil(w, problem, "%s must reject %s", s.name, feature.with.Job)
-			require.Equal(w, status, problem.Status, problem)
-			require.ErrorContains(w, problem, detail)
+	before, checks := map[string][]string{}, map[string]func() error{}
+	for _, job := range jobs {
+		before[job], checks[job] = w.liveTasks(job)
+	}
+	return func() {
+		w.Helper()
+		for _, job := range jobs {
+			now, _ := w.liveTasks(job)
+			require.Equal(w, before[job], now, "tasks of %s were replaced", job)
+			require.NoError(w, checks[job]())
 		}
 	}
 }
 
-// useNewFeatures deploys jobs with new features, and then without them, as operators must before a downgrade.
-func (w *world) useNewFeatures() {
+const (
+	db       = "shop/prod/db"
+	password = "open sesame"
+)
+
+func (w *world) storeSecret() {
 	w.Helper()
-	for _, feature := range newFeatures() {
-		eventually(w.T, feature.with.Job+" is accepted", func() error { return w.leader().tryPut(feature.with) })
-		w.put(feature.without)
+	request := api.SecretRequest{Fields: map[string]string{"password": password}}
+	_, err := w.leader().SetSecret(w.Context(), "shop/db", request, client.WriteOptions{})
+	require.NoError(w, err)
+}
+
+// withSecret makes a task fail unless it gets the stored secret.
+func withSecret(spec *api.Spec) *api.Spec {
+	spec.Secrets = map[string]api.Secret{"PASSWORD": {From: "db#password"}}
+	spec.Command = fmt.Sprintf(`test "$PASSWORD" = %q || exit; %s`, password, spec.Command)
+	return spec
+}
+
+// holdWorkflow starts a workflow whose first task waits. finish lets it go on, and checks that each task ran once.
+func (w *world) holdWorkflow() (finish func()) {
+	w.Helper()
+	const job = "shop/prod/report"
+	gate := filepath.Join(effectsDir(), program.UniqueName("gate"))
+	task := func(command string, needs ...string) *api.WorkflowTask {
+		spec := withSecret(&api.Spec{Command: w.effects.appendCommand() + "; " + command, Resources: small()})
+		return &api.WorkflowTask{Spec: *spec, Needs: needs}
+	}
+	w.put(&api.Spec{Job: job, Kind: api.KindWorkflow, Tasks: map[string]*api.WorkflowTask{
+		"extract": task("until test -e " + gate + "; do sleep 0.05; done"),
+		"load":    task("true", "extract"),
+	}})
+	_, err := w.leader().StartRuns(w.Context(), job, []api.NewRun{{}}, client.WriteOptions{})
+	require.NoError(w, err)
+	eventually(w.T, "the first task is at work", func() error {
+		if len(w.effectsOf(api.PartKey(job, "extract"))) == 0 {
+			return errors.New("it has not begun")
+		}
+		return nil
+	})
+	return func() {
+		w.Helper()
+		require.NoError(w, os.WriteFile(gate, nil, 0o644))
+		eventually(w.T, "the workflow succeeds", func() error {
+			runs, err := w.runs(job)
+			if err == nil && runs[0].State != "succeeded" {
+				err = fmt.Errorf("it is %s: %s", runs[0].State, runs[0].Reason)
+			}
+			return err
+		})
+		require.Len(w, w.effectsOf(api.PartKey(job, "extract")), 1)
+		require.Len(w, w.effectsOf(api.PartKey(job, "load")), 1)
 	}
 }
 
-func (s *scheduler) tryPut(spec *api.Spec) error {
-	ctx, cancel := requestContext()
-	defer cancel()
-	_, err := s.PutJob(ctx, spec, client.PutOptions{})
-	return err
+// useVolume deploys a service for the nth time, with a larger volume and more CPUs. It runs only on the earlier data.
+func (w *world) useVolume(n int) {
+	w.Helper()
+	spec := withSecret(w.service(db, 1, ""))
+	spec.Command = fmt.Sprintf("touch data/%d; test $(ls data/ | wc -l) = %[1]d || exit; %s", n, spec.Command)
+	spec.Health = &api.Health{Command: &api.CommandCheck{Command: "true"}, Timeout: api.Duration(timeout)}
+	spec.Resources.CPUs = float64(n) / 100
+	spec.Volumes = []api.Volume{{Name: "data", Path: "data", Size: api.Bytes(n) * api.MiB}}
+	w.awaitDeployed(db, w.put(spec).Deploy)
 }
 
 // replaceExecutor redeploys a service, so that the leader has to stop tasks on the other version's executor.
@@ -176,6 +276,13 @@ func (w *world) requireExecutor(job string, instances int, perigee string) {
 		got, err := os.ReadFile(fmt.Sprintf("/proc/%d/exe", e.executor))
 		require.NoError(w, err)
 		require.True(w, bytes.Equal(want, got), "task %s does not run on %s-executor", e.task, perigee)
+		task, err := w.leader().Task(w.Context(), e.task)
+		require.NoError(w, err)
+		wantProtocol := api.ProtocolUnversioned
+		if perigee == built.perigee {
+			wantProtocol = api.ProtocolCurrent
+		}
+		require.Equal(w, wantProtocol, task.Executor.Protocol)
 		var out bytes.Buffer
 		_, err = w.leader().Exec(w.Context(), e.task,
 			api.Exec{Command: []string{"printenv", "PERIGEE_TASK"}, Reason: "test"},
