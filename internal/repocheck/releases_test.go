@@ -18,7 +18,7 @@ import (
 var releaseHeading = regexp.MustCompile(`(?m)^## ([0-9a-f]{7})[0-9a-f]*\b`)
 
 // pagesAboutReleases may name releases by their commits, as the changelog does.
-var pagesAboutReleases = []string{"docs/compatibility.md", "docs/operators/upgrade-notes.md"}
+var pagesAboutReleases = []string{"docs/compatibility.md"}
 
 // The manual describes the current version. A reader cannot tell which release a commit hash means, or how old it is.
 func TestManual_NamesNoReleaseByItsCommit(t *testing.T) {
@@ -26,7 +26,7 @@ func TestManual_NamesNoReleaseByItsCommit(t *testing.T) {
 	changelog, err := os.ReadFile("CHANGELOG.md")
 	require.NoError(t, err)
 	releases := releaseHeading.FindAllStringSubmatch(string(changelog), -1)
-	require.Len(t, releases, 6, "the releases that have no version number")
+	require.Len(t, releases, 7, "the releases that have no version number")
 
 	paths := []string{"README.md"}
 	for _, name := range docs.Pages() {
@@ -42,7 +42,7 @@ func TestManual_NamesNoReleaseByItsCommit(t *testing.T) {
 		for line := range strings.Lines(string(text)) {
 			for _, release := range releases {
 				hash := release[1]
-				assert.NotContains(t, line, hash, "%s: say what holds today, and link the upgrade notes", path)
+				assert.NotContains(t, line, hash, "%s: say what holds today, and link the changelog", path)
 			}
 		}
 	}
