@@ -58,7 +58,7 @@ func DecodeSpec(body []byte) (*Spec, error) {
 	}
 	invalid := make(Invalid, len(found))
 	for i, f := range found {
-		invalid[i] = ProblemField{Location: f.Path, Message: f.Message, Value: f.Value}
+		invalid[i] = ProblemField{Location: f.Path, Message: f.Message, Value: f.Value, Unknown: f.Unknown}
 	}
 	return nil, invalid
 }

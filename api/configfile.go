@@ -130,8 +130,8 @@ func (p *problems) checkFileContent(at string, f ConfigFile) {
 	}
 }
 
-// isMaskedText reports whether text is masked, although it has no marker: older schedulers add none, and YAML takes an
-// unquoted one for a comment.
+// isMaskedText reports whether text is masked, although it has no marker: YAML takes an unquoted one for a
+// comment.
 func isMaskedText(text string) bool {
 	restored := strings.ReplaceAll(text, secret.Hidden, "s3cr3t-value")
 	return restored != text &&

@@ -324,7 +324,7 @@ type Plan struct {
 	// True when the job's stage is in the setting `stages.production`.
 	Production bool `json:"production,omitempty"`
 	// Revision for `based_on`, with which a deploy undoes nothing that is submitted after this plan.
-	IntentRevision *uint64 `json:"intent_revision,omitempty"`
+	IntentRevision uint64 `json:"intent_revision"`
 }
 
 // GroupPlan is the effect that deploying several jobs together would have.

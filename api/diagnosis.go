@@ -15,7 +15,7 @@ type Diagnosis struct {
 	Command     string `json:"command,omitempty"` // command line for the next step; absent if none helps
 }
 
-// Headline returns the root cause, or the message if the scheduler is too old to send a diagnosis.
+// Headline returns the root cause, or the message if there is no diagnosis.
 func (a Attention) Headline() string { return cmp.Or(a.Diagnosis.Cause, a.Message) }
 
 // Headline returns the root cause, or the summary if there is no diagnosis.

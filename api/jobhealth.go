@@ -44,7 +44,7 @@ const (
 // Label returns the condition as people read it, such as "failed run".
 func (h JobHealth) Label() string { return strings.ReplaceAll(string(h), "_", " ") }
 
-// Severity returns how severe the condition is. It also knows the statuses that Job.Condition may return.
+// Severity returns how severe the condition is.
 func (h JobHealth) Severity() Severity {
 	switch h {
 	case HealthDown, HealthFailedRun, "failing", "failed", "missed":
@@ -58,14 +58,6 @@ func (h JobHealth) Severity() Severity {
 	default:
 		return SeverityNeutral
 	}
-}
-
-// Condition returns Health, or the job's status if the scheduler is too old to send that.
-func (j Job) Condition() JobHealth {
-	if j.Health != "" {
-		return j.Health
-	}
-	return JobHealth(j.Status())
 }
 
 // Health returns the condition of a job whose problems have this level.

@@ -1,8 +1,8 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -12,24 +12,8 @@ func JobStatuses() []string {
 		"cancelled", "missed"}
 }
 
-// Status returns DetailedState, or its closest equivalent if the scheduler is too old to send it.
-func (j Job) Status() string {
-	switch {
-	case j.DetailedState != "":
-		return j.DetailedState
-	case j.State == "idle" && j.LastResult != nil:
-		return j.LastResult.State
-	}
-	return j.State
-}
-
 // DefaultProductionStages returns the default of the setting stages.production.
 func DefaultProductionStages() []string { return []string{"prod", "production"} }
-
-// IsProduction returns Production, or assumes the default stages if the scheduler is too old to send it.
-func (j Job) IsProduction() bool {
-	return j.Production || j.DetailedState == "" && slices.Contains(DefaultProductionStages(), JobKey(j.Job).Stage())
-}
 
 // DeployFailure describes the failed deploy whose spec the job has, or returns "" if there is none or the job has
 // recovered. Deploying that spec again changes nothing, and must not let a retried build pass.
@@ -43,10 +27,5 @@ func (j Job) DeployFailure() string {
 		j.Job, d.Number, strings.TrimSuffix("failed: "+d.Reason, ": "), j.Tasks.Ready, j.Instances)
 }
 
-// Status returns the condition of a task in one word.
-func (t Task) Status() string {
-	if t.DetailedState != "" {
-		return t.DetailedState
-	}
-	return t.State
-}
+// Condition returns the condition of a task in one word: Status if it has one, and otherwise State.
+func (t Task) Condition() string { return cmp.Or(t.Status, t.State) }

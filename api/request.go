@@ -12,6 +12,9 @@ const (
 	// HeaderLeader is the leader's address. It is absent if there is no leader or it is unknown.
 	HeaderRole   = "X-Perigee-Role"
 	HeaderLeader = "X-Perigee-Leader"
+	// HeaderVersion in a response is the version of the scheduler that has handled the request: the leader's, if the
+	// request was forwarded. Like HeaderRole, it is absent until the caller is known to be allowed to read.
+	HeaderVersion = "X-Perigee-Version"
 	// HeaderForwardedBy in a request is the address of the scheduler that forwarded it to the leader.
 	// Such a request is not forwarded again.
 	HeaderForwardedBy = "X-Perigee-Forwarded-By"

@@ -1,9 +1,6 @@
 package api
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 // Job is a job with its state.
 type Job struct {
@@ -11,7 +8,7 @@ type Job struct {
 	Kind  Kind   `json:"kind"`  // when the job's tasks run
 	State string `json:"state"` // coarse form of `status`, which ignores failures and results
 	// State of the job in one word. Unlike `health`, it ignores the impact of problems.
-	DetailedState string `json:"status,omitempty"`
+	Status string `json:"status,omitempty"`
 	// Condition of the job in one word, as the command line and the web interface show it.
 	Health JobHealth `json:"health,omitempty"`
 	// True when the job's stage is in the setting `stages.production`.
@@ -194,7 +191,7 @@ type Task struct {
 	Healthy  *bool  `json:"healthy,omitempty"`  // result of the last health check; absent before the first
 	// Condition of a live instance in one word: pending, starting, ready, degraded, standby, restarting, failing,
 	// unready, unreachable or stopping. Absent for runs and ended tasks.
-	DetailedState string `json:"status,omitempty"`
+	Status string `json:"status,omitempty"`
 	// How often the instance has exited or been lost since a deploy last replaced its task.
 	Restarts int `json:"restarts,omitempty"`
 	// Failure of the last health check: the response's status and the beginning of its body, or the error.
@@ -340,42 +337,4 @@ type Agent struct {
 	// `offered` are 0 then.
 	Note string `json:"note,omitempty"`
 	Gone bool   `json:"gone,omitempty"` // true for a held machine on which Mesos has no agent
-}
-
-// Problem is an error, as RFC 9457 problem details.
-type Problem struct {
-	// Machine-readable kind of the problem: urn:perigee: and a word; absent when the status is sufficient.
-	Type   string         `json:"type,omitempty"`
-	Title  string         `json:"title"`            // the status in words
-	Status int            `json:"status"`           // HTTP status of the response
-	Detail string         `json:"detail,omitempty"` // explanation of the problem, for people
-	Errors []ProblemField `json:"errors,omitempty"` // all validation errors in the input
-	Deploy *Deploy        `json:"deploy,omitempty"` // deploy in progress that the request conflicts with
-	// Images that are still being copied into the mirror; repeat the request until there are none.
-	Copying []CopyProgress `json:"copying,omitempty"`
-}
-
-// ProblemField is one validation error in the input.
-type ProblemField struct {
-	Location string `json:"location,omitempty"` // path of the invalid value: body.health.http.port
-	Message  string `json:"message"`            // why the value is invalid, and what is allowed
-	Value    any    `json:"value,omitempty"`    // the value that was given
-}
-
-func (p *Problem) Error() string {
-	s := p.Title
-	if p.Detail != "" {
-		s = p.Detail
-	}
-	for _, e := range p.Errors {
-		if e.Message != "" && strings.HasSuffix(p.Detail, e.Message) {
-			continue // already in Detail
-		}
-		s += "\n  "
-		if e.Location != "" {
-			s += e.Location + ": "
-		}
-		s += e.Message
-	}
-	return s
 }

@@ -162,7 +162,7 @@ func maskedPaths(v reflect.Value, path, tag, name string) (paths []string) {
 	return paths
 }
 
-// checkUnmasked rejects a masked variable or argument, even without the marker, which runs and older schedulers omit.
+// checkUnmasked rejects a masked variable or argument, even without the marker, which runs omit.
 func (p *problems) checkUnmasked(path, name, value string) {
 	if secret.IsMasked(name, value) {
 		p.addMasked(path)

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -156,17 +154,13 @@ func gapsCommand(a *app) *cobra.Command {
 	}
 }
 
-// lostDates returns the intervals of a workflow with lost dates, or nil if the scheduler is too old to report them.
+// lostDates returns the intervals of a workflow with lost dates.
 func lostDates(ctx context.Context, c *client.Client, job string) ([]api.Gap, error) {
 	page, err := c.LostDates(ctx, job)
-	if p := new(api.Problem); errors.As(err, &p) &&
-		(p.Status == http.StatusBadRequest || p.Status == http.StatusUnprocessableEntity) {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(page.Items, func(gap api.Gap) bool { return gap.Lost == nil }), nil
+	return page.Items, nil
 }
 
 // maxGapsShown is how many gaps other commands print.

@@ -59,9 +59,7 @@ func (a *app) requestChecksum(ctx context.Context, job string, r api.ChecksumReq
 	switch {
 	case err == nil:
 		return sum.SHA256, nil
-	case isProblem && p.Status == http.StatusNotFound:
-		return "", errors.New("the scheduler is too old to read checksums")
-	case isProblem && len(p.Errors) == 1:
+	case isProblem && len(p.Errors) == 1 && p.Versions == nil:
 		return "", errors.New(p.Errors[0].Message)
 	}
 	return "", err

@@ -126,7 +126,7 @@ func jobNames(ctx context.Context, c *client.Client, kinds []api.Kind) (words []
 	}
 	for _, j := range page.Items {
 		if len(kinds) == 0 || slices.Contains(kinds, j.Kind) {
-			words = append(words, j.Job+"\t"+string(j.Kind)+", "+j.Condition().Label())
+			words = append(words, j.Job+"\t"+string(j.Kind)+", "+j.Health.Label())
 		}
 	}
 	return words

@@ -21,9 +21,6 @@ func (a *app) confirmJob(
 // requireUnchanged fails if something was submitted for a job after it was shown. Otherwise it returns a precondition
 // that covers the time until the write. The shown revision would not do: it also grows with a restart.
 func requireUnchanged(ctx context.Context, c *client.Client, shown *api.Job) (client.WriteOptions, error) {
-	if isOldScheduler := shown.IntentRevision == 0; isOldScheduler {
-		return client.WriteOptions{IfMatch: &shown.Revision}, nil
-	}
 	current, err := c.Job(ctx, shown.Job)
 	if err != nil {
 		return client.WriteOptions{}, err

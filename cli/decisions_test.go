@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 
@@ -14,18 +13,18 @@ func serviceIn(stage string) string {
 	return "job: web/" + stage + "/hello\nkind: service\ncommand: ./hello\nresources: {cpus: 0.1, memory: 16MiB}\n"
 }
 
-func TestDeploy_ScriptsConfirmOnlyTheDefaultProductionStages(t *testing.T) {
+func TestDeploy_ConfirmsTheProductionStagesOfTheCluster(t *testing.T) {
 	t.Parallel()
-	live := []string{"live"}
+	live, prod := []string{"live"}, []string{"prod"}
 	for _, test := range []struct {
-		stages []string // nil for an older scheduler
+		stages []string
 		text   string
 		asks   bool
 	}{
-		{live, serviceIn("live"), false}, {live, serviceIn("prod"), false}, {nil, serviceIn("prod"), true},
-		{nil, serviceIn("prod") + "confirm: false", false}, {live, serviceIn("prod") + "confirm: true", true},
-		{live, "pool: web/db\nslots: 2", false}, {nil, "pool: web/db\nslots: 2", false},
-		{nil, "pool: web/all\nslots: 2", true}, {[]string{"live", "prod"}, serviceIn("prod"), true},
+		{live, serviceIn("live"), true}, {live, serviceIn("prod"), false}, {prod, serviceIn("prod"), true},
+		{prod, serviceIn("prod") + "confirm: false", false}, {live, serviceIn("prod") + "confirm: true", true},
+		{live, "pool: web/db\nslots: 2", true}, {prod, "pool: web/db\nslots: 2", false},
+		{prod, "pool: web/all\nslots: 2", true}, {[]string{"live", "prod"}, serviceIn("prod"), true},
 	} {
 		r := newFakeAPI(t, map[string]any{"GET /v1/whoami": api.Caller{ProductionStages: test.stages},
 			"GET /v1/pools": api.Page[api.Pool]{Items: []api.Pool{
@@ -49,31 +48,11 @@ func TestDeploy_SendsFilesAndPoolsInOneRequest(t *testing.T) {
 	require.Contains(t, errs, "it is still broken")
 }
 
-func TestOlderScheduler_GetsSeparateRequests(t *testing.T) {
-	t.Parallel()
-	unknown := func(location string) *api.Problem {
-		return &api.Problem{Status: http.StatusUnprocessableEntity, Errors: []api.ProblemField{{Location: location}}}
-	}
-	r := newFakeAPI(t, map[string]any{
-		"GET /v1/pools": api.Page[api.Pool]{}, "PUT /v1/pools/web/db": api.Changed{},
-		"POST " + helloPath + "/deploys": unknown("body.pools"), "POST " + helloPath + "/plan": api.Plan{},
-		"GET /v1/jobs": unknown("query.status"), "GET /v1/quotas/web": api.Quota{Weight: 3},
-		"PATCH /v1/quotas/web": &api.Problem{Status: http.StatusMethodNotAllowed},
-	})
-	r.run("deploy", file(t, serviceIn("devel")+"---\npool: web/db\nslots: 2"))
-	require.Contains(t, r.lastWrite(), "/deploys")
-	require.NotContains(t, r.lastWrite(), "pools")
-	r.run("quota", "set", "web", "--other", "none")
-	r.run("job", "list", "--state", "paused")
-	require.Subset(t, r.requests, []string{`PUT /v1/pools/web/db {"slots":2,"stages":[]}`, "GET /v1/jobs?state=paused",
-		`PATCH /v1/quotas/web {"other":{}}`, `PUT /v1/quotas/web {"other":{},"weight":3}`})
-}
-
 func TestJobStatus_IsTheSameInAllCommands(t *testing.T) {
 	t.Parallel()
 	const job = "web/devel/hello"
 	r := newFakeAPI(t, map[string]any{
-		"GET " + helloPath: api.Job{Job: job, Kind: api.KindBatch, State: "idle", DetailedState: "failed",
+		"GET " + helloPath: api.Job{Job: job, Kind: api.KindBatch, State: "idle", Status: "failed",
 			Spec: &api.Spec{}},
 		"GET " + helloPath + "/tasks": api.Page[api.Task]{}, "GET /v1/jobs": api.Page[api.Job]{},
 		"GET " + helloPath + "/runs": api.Page[api.Run]{Items: []api.Run{{ID: "r-1", State: "waiting"}}},

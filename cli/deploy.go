@@ -17,14 +17,14 @@ import (
 
 // deployFlags are the flags of `deploy`.
 type deployFlags struct {
-	file      fileFlags
-	only      []string
-	notes     noteFlags
-	supersede bool
-	resume    bool
-	yes       bool
-	key       string
-	wait      waitFlags
+	file    fileFlags
+	only    []string
+	notes   noteFlags
+	replace bool
+	resume  bool
+	yes     bool
+	key     string
+	wait    waitFlags
 	// independent deploys each file on its own, instead of all as one group.
 	independent bool
 	// keepsOtherProjects is set by an import, whose user has not seen the names of the jobs.
@@ -100,8 +100,6 @@ Ctrl-C stops watching, not the deploy.`,
 	c.Flags().BoolVar(&f.independent, "independent", false,
 		"deploy each file on its own, several at a time; a failure rolls back only its file")
 	f.addSubmitFlags(c)
-	c.Flags().BoolVar(&f.supersede, "supersede", false, "the same as --replace")
-	must(c.Flags().MarkHidden("supersede"))
 	c.Flags().BoolVar(&f.resume, "resume", false,
 		"resume a paused job with this deploy; if it fails, the job is paused again")
 	return c
@@ -110,7 +108,7 @@ Ctrl-C stops watching, not the deploy.`,
 // addSubmitFlags adds the flags that an import with --deploy has too.
 func (f *deployFlags) addSubmitFlags(c *cobra.Command) {
 	f.notes.add(c)
-	c.Flags().BoolVar(&f.supersede, "replace", false, "replace a deploy that is in progress, instead of failing")
+	c.Flags().BoolVar(&f.replace, "replace", false, "replace a deploy that is in progress, instead of failing")
 	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation before deploying to production")
 	c.Flags().StringVar(&f.key, "idempotency-key", "",
 		"execute this request only once, even if it is repeated with the same key")
@@ -204,36 +202,18 @@ type submission struct {
 	planWarnings []jobText
 }
 
-// send calls start with the pools that the request has to carry.
-func (d *submission) send(ctx context.Context, start func(map[string]api.PoolRequest) error) error {
-	err := start(config.PoolRequests(d.manifest.Pools))
-	if rejectsField(err, "body.pools") {
-		if err = d.setPoolsFirst(ctx); err == nil {
-			err = start(nil)
-		}
-	}
-	if err != nil {
-		return explainDeployConflict(d.output, err, "--replace")
-	}
-	printPoolSettings(d.output, d.pools)
-	return nil
-}
-
 func (d *submission) deployJob(ctx context.Context) error {
 	o, c, f := d.output, d.client, d.flags
-	var w *api.WrittenDeploy
-	err := d.send(ctx, func(pools map[string]api.PoolRequest) (err error) {
-		r := f.jobRequest(&d.manifest.Jobs[0].Spec, d.notes, d.basedOn)
-		r.Pools = pools
-		w, err = c.StartDeploy(ctx, r, client.WriteOptions{IdempotencyKey: f.key})
-		return err
-	})
+	r := f.jobRequest(&d.manifest.Jobs[0].Spec, d.notes, d.basedOn)
+	r.Pools = config.PoolRequests(d.manifest.Pools)
+	w, err := c.StartDeploy(ctx, r, client.WriteOptions{IdempotencyKey: f.key})
 	if err != nil {
-		return err
+		return explainDeployConflict(o, err, "--replace")
 	}
+	printPoolSettings(o, d.pools)
 	w.Warnings = d.withPlanWarnings(w.Warnings)
 	if len(w.Failures) > 0 && w.State != api.DeploySuperseded {
-		return reportUnchanged(ctx, o, c, w)
+		return reportUnchanged(o, w)
 	}
 	isScaling := w.Scaling != nil && w.Scaling.State == api.DeployInProgress
 	hasDeployToFollow := w.Began || !w.State.Over() || w.State == api.DeploySuperseded
@@ -244,7 +224,7 @@ func (d *submission) deployJob(ctx context.Context) error {
 }
 
 func (f *deployFlags) jobRequest(spec *api.Spec, notes api.DeployNotes, basedOn map[string]uint64) *api.DeployRequest {
-	r := &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: f.supersede, Resume: f.resume}
+	r := &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: f.replace, Resume: f.resume}
 	if revision, ok := basedOn[spec.Job]; ok {
 		r.BasedOn = &revision
 	}
@@ -254,7 +234,7 @@ func (f *deployFlags) jobRequest(spec *api.Spec, notes api.DeployNotes, basedOn 
 func (f *deployFlags) groupRequest(
 	jobs []config.Job, notes api.DeployNotes, basedOn map[string]uint64,
 ) *api.DeployGroupRequest {
-	return &api.DeployGroupRequest{Specs: specsOfJobs(jobs), DeployNotes: notes, Replace: f.supersede, BasedOn: basedOn}
+	return &api.DeployGroupRequest{Specs: specsOfJobs(jobs), DeployNotes: notes, Replace: f.replace, BasedOn: basedOn}
 }
 
 // selectJobs selects jobs by name, or all if there are no names.
@@ -285,7 +265,7 @@ func followStarted(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	finished := w.State.Over()
 	switch {
 	case finished && !w.Changed && w.State != api.DeploySuperseded:
-		return reportUnchanged(ctx, o, c, w)
+		return reportUnchanged(o, w)
 	case awaitsResume(&w.Deploy):
 		return printDeployResult(o, w, paused, paused)
 	case !finished && f.detached():

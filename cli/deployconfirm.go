@@ -16,14 +16,9 @@ func (d *submission) confirm(
 	if d.flags.yes {
 		return nil, nil
 	}
-	production, err := productionStages(ctx, d.client)
+	production, err := d.client.ProductionStages(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if !a.canAsk() { // released scripts pass --yes only for the default stages
-		production = slices.DeleteFunc(production, func(stage string) bool {
-			return !slices.Contains(api.DefaultProductionStages(), stage)
-		})
 	}
 	var toConfirm []string
 	for _, p := range pools {
@@ -46,9 +41,6 @@ func (d *submission) confirm(
 		}
 		printPoolPlans(a.Err, pools)
 		fmt.Fprint(a.Err, plansText(a.output, shown))
-		if !d.flags.independent { // that has warned already
-			warnIfUnprotected(a.output, shown)
-		}
 	}
 	if n := len(toConfirm); n > 3 {
 		toConfirm = append(toConfirm[:2], fmt.Sprintf("%d more jobs", n-2))
@@ -56,19 +48,11 @@ func (d *submission) confirm(
 	return shown, a.confirm(false, fmt.Sprintf("Deploy %s?", strings.Join(toConfirm, ", ")))
 }
 
-// revisionsOf returns the intent revisions of plans, by job. Older schedulers report none, and accept none.
+// revisionsOf returns the intent revisions of plans, by job.
 func revisionsOf(plans []*api.Plan) map[string]uint64 {
 	revisions := map[string]uint64{}
 	for _, p := range plans {
-		if p.IntentRevision != nil {
-			revisions[p.Job] = *p.IntentRevision
-		}
+		revisions[p.Job] = p.IntentRevision
 	}
 	return revisions
-}
-
-func warnIfUnprotected(o *output, plans []*api.Plan) {
-	if slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.IntentRevision == nil }) {
-		o.warn("this scheduler is too old to protect changes that others make while the command runs")
-	}
 }

@@ -19,8 +19,8 @@ func TestDeploy_SendsTheRevisionsThatItShowed(t *testing.T) {
 		`"based_on":{"web/prod/a":7,"web/prod/b":0}`: fmt.Sprintf(job+"---\n"+job, "a", "b"),
 	} {
 		r := newFakeAPI(t, map[string]any{
-			"POST /v1/jobs/web/prod/a/plan":    api.Plan{Job: "web/prod/a", IntentRevision: new(uint64(7))},
-			"POST /v1/jobs/web/prod/b/plan":    api.Plan{Job: "web/prod/b", IntentRevision: new(uint64)},
+			"POST /v1/jobs/web/prod/a/plan":    api.Plan{Job: "web/prod/a", IntentRevision: 7},
+			"POST /v1/jobs/web/prod/b/plan":    api.Plan{Job: "web/prod/b"},
 			"POST /v1/jobs/web/prod/a/deploys": superseded,
 			"POST /v1/deploy-groups":           superseded,
 		})

@@ -15,7 +15,7 @@ type deployFailure struct {
 	log       []string // see failedTaskLog
 }
 
-// newDeployFailure returns nil if there is no diagnosis, as with an older scheduler.
+// newDeployFailure returns nil if there is no diagnosis.
 func newDeployFailure(d api.Diagnosis, note string, log []string) *deployFailure {
 	if d.Cause == "" {
 		return nil

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"time"
@@ -46,7 +45,6 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 	for i, j := range m.Jobs {
 		s.plans[j.Spec.Job] = planner.results[i]
 	}
-	warnIfUnprotected(a.output, s.plansOf(m.Jobs))
 	return s, nil
 }
 
@@ -138,9 +136,7 @@ func (s *fleetStart) file(jobs []config.Job) *fleetFile {
 // addJob adds to a file what is known about one of its jobs.
 func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
 	job := s.jobs[p.Job]
-	if p.IntentRevision != nil {
-		f.basedOn[p.Job] = startRevision(job, p)
-	}
+	f.basedOn[p.Job] = startRevision(job, p)
 	for _, text := range p.Warnings {
 		f.warnings = append(f.warnings, jobText{p.Job, text})
 	}
@@ -149,7 +145,7 @@ func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
 	}
 	isUnderWay := s.isUnderWay(p)
 	f.IsUnderWay = f.IsUnderWay || isUnderWay
-	hadSpec := p.Action == api.PlanNone && job != nil && job.IntentRevision == *cmp.Or(p.IntentRevision, new(uint64))
+	hadSpec := p.Action == api.PlanNone && job != nil && job.IntentRevision == p.IntentRevision
 	f.IsBroken = f.IsBroken || hadSpec && hasFailedSpec(job)
 	// For a spec that is not known to run, the response to the request has the verdict.
 	if !hadSpec || isUnderWay || f.IsBroken || job.State == "removing" {
@@ -163,7 +159,7 @@ func startRevision(job *api.Job, p *api.Plan) uint64 {
 	case job != nil:
 		return job.IntentRevision
 	case p.Action == api.PlanCreate:
-		return *p.IntentRevision
+		return p.IntentRevision
 	}
 	return 0 // somebody has created it since
 }

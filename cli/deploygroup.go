@@ -14,6 +14,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/config"
 )
 
 func deployGroupNoun(a *app) *cobra.Command {
@@ -125,15 +126,12 @@ func undeployedSuffix(g *api.DeployGroup) string {
 func (d *submission) deployGroup(ctx context.Context) error {
 	o, c, f, jobs := d.output, d.client, d.flags, d.manifest.Jobs
 	r := f.groupRequest(jobs, d.notes, d.basedOn)
-	var w *api.WrittenGroup
-	err := d.send(ctx, func(pools map[string]api.PoolRequest) (err error) {
-		r.Pools = pools
-		w, err = c.StartGroup(ctx, r, client.WriteOptions{IdempotencyKey: f.key})
-		return err
-	})
+	r.Pools = config.PoolRequests(d.manifest.Pools)
+	w, err := c.StartGroup(ctx, r, client.WriteOptions{IdempotencyKey: f.key})
 	if err != nil {
-		return err
+		return explainDeployConflict(o, err, "--replace")
 	}
+	printPoolSettings(o, d.pools)
 	w.Warnings = d.withPlanWarnings(w.Warnings)
 	switch {
 	case w.State == api.DeploySucceeded && (!w.Changed || f.wait.detached()):
@@ -159,6 +157,5 @@ func reportFinishedGroup(ctx context.Context, o *output, c *client.Client, w *ap
 		message = fmt.Sprintf("Group %s of %d jobs %s: `perigee deploy-group show %[1]s` has the details.",
 			w.ID, len(w.Members), outcomePhrase(string(w.State)))
 	}
-	return errors.Join(o.printResult(w, w.Changed, w.Warnings, message, message),
-		checkUnchangedMembers(ctx, o, c, &w.DeployGroup))
+	return errors.Join(o.printResult(w, w.Changed, w.Warnings, message, message), failuresError(w.Failures))
 }

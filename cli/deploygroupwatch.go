@@ -58,7 +58,7 @@ func (w *groupWatch) await(ctx context.Context, timeout time.Duration) error {
 			o.printf("Group %s %s: %s, in %s%s.\n", end.ID, o.state(outcomePhrase(string(end.State))),
 				english.Count(len(end.Members), "job"), o.elapsed(&end.CreatedAt, end.EndedAt),
 				prefixed("; ", end.Reason))
-		}), checkUnchangedMembers(ctx, o, c, end))
+		}), failuresError(end.Failures))
 	}
 	if err := o.show(end, nil); err != nil {
 		return err

@@ -63,8 +63,7 @@ func scaledMembers(ctx context.Context, c *client.Client, g *api.DeployGroup) ([
 	return scaled, nil
 }
 
-// awaitScaledMembers waits until the services that a group has scaled have no surplus tasks. An older scheduler has not
-// waited for their new instances either.
+// awaitScaledMembers waits until the services that a group has scaled have no surplus tasks.
 func awaitScaledMembers(
 	ctx context.Context, o *output, c *client.Client, g *api.DeployGroup, timeout time.Duration,
 ) error {

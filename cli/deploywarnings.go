@@ -23,8 +23,6 @@ func fetchPlanWarnings(
 	switch {
 	case err != nil && ctx.Err() == nil && isUnreachable(err):
 		return nil, err
-	case isNotFound(err): // the scheduler is too old to plan this
-		return nil, nil
 	case err != nil:
 		return []jobText{{text: "the warnings of `perigee plan` are missing: " + err.Error()}}, nil
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -13,9 +12,11 @@ import (
 // commandPrompt precedes a command to copy.
 const commandPrompt = "$ "
 
-// diagnosisOf returns the diagnosis of a problem. For an older scheduler, it has the message and a command.
-func diagnosisOf(kind api.Kind, a api.Attention) api.Diagnosis {
-	return cmp.Or(a.Diagnosis, api.Diagnosis{Cause: a.Message, Command: "perigee " + detailsCommand(kind, a)})
+// diagnosisOf returns the diagnosis of a problem, with its message in place of a missing cause.
+func diagnosisOf(a api.Attention) api.Diagnosis {
+	d := a.Diagnosis
+	d.Cause = a.Headline()
+	return d
 }
 
 // printDiagnosis prints the cause after a prefix, and below it the consequence and the next step.

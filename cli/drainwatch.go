@@ -193,7 +193,7 @@ func (l *drainWatch) markEmpty(ctx context.Context, host string, at time.Time) {
 	case err == nil && len(volumes.Items) > 0:
 		l.view.line(at, "%s is empty and can be switched off, but keep its disks: "+
 			"`perigee volume list --host %[1]s` shows their volumes", host)
-	case err == nil || isNotFound(err): // older schedulers have no volumes
+	case err == nil:
 		l.view.line(at, "%s is empty and can be switched off", host)
 	default:
 		l.view.line(at, "%s is empty and can be switched off, but may have volumes: %v", host, err)

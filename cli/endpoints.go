@@ -14,7 +14,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/endpoints"
-	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
@@ -117,10 +116,6 @@ func showEndpoints(ctx context.Context, a *app, selection discovery.Selection, f
 	if err != nil {
 		return err
 	}
-	source, err := serviceStream(a)
-	if err != nil {
-		return err
-	}
 	var t *endpoints.Template
 	if f.template != "" {
 		if t, err = endpoints.ReadTemplate(f.template, f.port); err != nil {
@@ -128,7 +123,7 @@ func showEndpoints(ctx context.Context, a *app, selection discovery.Selection, f
 		}
 	}
 	follower := &endpoints.Follower{
-		Source:        source,
+		Source:        &endpoints.Stream{Client: c},
 		Selection:     selection,
 		Port:          f.port,
 		Report:        stderrLogger(a.output),
@@ -165,16 +160,6 @@ func showEndpoints(ctx context.Context, a *app, selection discovery.Selection, f
 		return err
 	}
 	return printEndpoints(a.output, filterByPort(services, f.port))
-}
-
-// serviceStream returns a stream from the selected scheduler.
-func serviceStream(a *app) (*endpoints.Stream, error) {
-	conn, err := a.connection()
-	if err != nil {
-		return nil, err
-	}
-	token := func() (string, error) { return a.orTokenFile(conn.token) }
-	return &endpoints.Stream{HTTP: conn.http, Base: conn.url, Token: token, Agent: "perigee/" + build.Version}, nil
 }
 
 // describeStreamError describes in a few words why the stream failed.

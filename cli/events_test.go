@@ -132,7 +132,7 @@ func TestEvents_ListsWholeBacklogOrFails(t *testing.T) {
 	for _, c := range []struct {
 		name, backlogEnd string
 		code             int
-	}{{"complete", "i1-2-0", 0}, {"connection lost", "i1-3-0", codeFailed}, {"older scheduler", "", 0}} {
+	}{{"complete", "i1-2-0", 0}, {"connection lost", "i1-3-0", codeFailed}} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(api.HeaderBacklogEnd, c.backlogEnd)
 			fmt.Fprint(w, "id: i1-2-0\ndata: {\"id\": \"i1-2-0\"}\n\n")

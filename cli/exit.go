@@ -87,6 +87,8 @@ func exitCode(err error) int {
 		return codeRejected
 	case errors.As(err, &problem) && problem.Type == api.ProblemSuperseded:
 		return codeSuperseded
+	case errors.As(err, &problem) && problem.Type == api.ProblemNoRoute:
+		return codeFailed
 	case errors.As(err, &problem):
 		return exitCodeForStatus(problem.Status)
 	case errors.As(err, &configErr), errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
@@ -296,8 +298,8 @@ func tokenAdvice(p *api.Problem) string {
 		"If you signed in at another address of this cluster, run `perigee context add-url NAME URL`."
 }
 
-// isNotFound reports whether the scheduler has no such object, or is too old to know its route.
+// isNotFound reports whether the scheduler has no such object.
 func isNotFound(err error) bool {
 	var p *api.Problem
-	return errors.As(err, &p) && p.Status == http.StatusNotFound
+	return errors.As(err, &p) && p.Status == http.StatusNotFound && p.Type != api.ProblemNoRoute
 }

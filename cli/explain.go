@@ -28,7 +28,7 @@ shows what its unfinished runs wait for.`,
 			if err != nil {
 				return err
 			}
-			e.Sources, err = jobSources(cmd.Context(), c, e.Job.Job)
+			e.Sources, err = c.JobSources(cmd.Context(), e.Job.Job)
 			if err != nil {
 				return err
 			}

@@ -15,9 +15,11 @@ const maxRunsExplained, maxTaskJobsExplained = 3, 10
 // explainWorkflow adds a workflow's unfinished runs and the problems of their task jobs, since a workflow has no Mesos
 // tasks of its own.
 func (e *explanation) explainWorkflow(ctx context.Context, c *client.Client) error {
-	if gaps, err := c.Gaps(ctx, e.Job.Job); err == nil { // older schedulers list none
-		e.Gaps = gaps.Items
+	gaps, err := c.Gaps(ctx, e.Job.Job)
+	if err != nil {
+		return err
 	}
+	e.Gaps = gaps.Items
 	var jobs []string
 	for _, state := range []string{"active", "waiting"} {
 		page, err := c.Runs(ctx, e.Job.Job, client.RunFilter{State: state, Limit: maxRunsExplained})

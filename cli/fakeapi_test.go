@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 )
 
@@ -46,8 +47,10 @@ func (r *fakeAPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		response = respond(q)
 	}
 	if !ok {
-		response = &api.Problem{Status: http.StatusNotFound, Detail: "there is no " + q.URL.Path}
+		response = &api.Problem{Status: http.StatusNotFound, Type: "urn:perigee:not-found",
+			Detail: "there is no " + q.URL.Path}
 	}
+	w.Header().Set(api.HeaderVersion, build.Version)
 	switch a := response.(type) {
 	case *api.Problem:
 		w.Header().Set("Content-Type", "application/problem+json")

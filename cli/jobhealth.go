@@ -22,13 +22,13 @@ func (o *output) health(h api.JobHealth) string {
 // jobCondition returns the word for a job: its health on a terminal, and otherwise its status, which scripts expect.
 func (o *output) jobCondition(j *api.Job) api.JobHealth {
 	if o.terminal {
-		return j.Condition()
+		return j.Health
 	}
-	return api.JobHealth(j.Status())
+	return api.JobHealth(j.Status)
 }
 
 // hasOtherHealth reports whether a job's health differs from the word that jobCondition returns.
-func (o *output) hasOtherHealth(j api.Job) bool { return j.Condition() != o.jobCondition(&j) }
+func (o *output) hasOtherHealth(j api.Job) bool { return j.Health != o.jobCondition(&j) }
 
 // jobConditionPhrase returns a verb phrase for the condition of a job, such as "is running".
 func jobConditionPhrase(o *output, j *api.Job) string {

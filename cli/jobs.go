@@ -66,8 +66,7 @@ func jobsCommand(a *app) *cobra.Command {
 	return c
 }
 
-// withoutTaskJobs removes the task jobs of workflows, since users care about the workflow itself. Older schedulers
-// cannot filter them out.
+// withoutTaskJobs removes the task jobs of workflows, since users care about the workflow itself.
 func withoutTaskJobs(jobs []api.Job) []api.Job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j api.Job) bool { return j.Workflow != "" })
 }
@@ -101,19 +100,12 @@ func listJobs(ctx context.Context, c *client.Client, f client.JobFilter) ([]api.
 		health := api.JobHealth(f.Status)
 		f.Status, f.Attention = "", true
 		jobs, err := listJobs(ctx, c, f)
-		if slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Health == "" }) {
-			return nil, fmt.Errorf("the scheduler is too old for --state %s: use --attention", health)
-		}
-		return slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Condition() != health }), err
+		return slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Health != health }), err
 	}
 	jobs, err := allPages(func(cursor string) (*api.Page[api.Job], error) {
 		f.Cursor = cursor
 		return c.Jobs(ctx, f)
 	})
-	if slices.Contains(api.JobStatuses(), f.Status) && rejectsField(err, "query.status") {
-		f.State, f.Status = f.Status, ""
-		return listJobs(ctx, c, f)
-	}
 	if err != nil || !slices.ContainsFunc(jobs, func(j api.Job) bool { return len(j.Pending) > 0 }) {
 		return jobs, err
 	}
@@ -217,7 +209,7 @@ func healthNote(o *output, j api.Job) string {
 	if !o.hasOtherHealth(j) {
 		return ""
 	}
-	return "health: " + j.Condition().Label()
+	return "health: " + j.Health.Label()
 }
 
 // summarizeTasks summarizes a job's tasks.

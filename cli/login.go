@@ -175,17 +175,10 @@ func loginMethods(ctx context.Context, base http.RoundTripper, url string) (*api
 		return nil, err
 	}
 	methods, err := anonymous.Login(ctx)
-	if !isNotFound(err) && !isUnauthorized(err) {
-		return methods, err
-	}
-	// Older schedulers lack the route.
-	switch _, err = anonymous.Caller(ctx); {
-	case isUnauthorized(err):
-		return &api.Login{TokenRequired: true}, nil
-	case isNotFound(err):
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusNotFound {
 		return nil, notFoundf("there is no Perigee API at %s: check the port, and leave out a path such as /ui", url)
 	}
-	return &api.Login{}, err
+	return methods, err
 }
 
 func isUnauthorized(err error) bool {

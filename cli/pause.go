@@ -77,7 +77,7 @@ and stops no tasks, --tasks stops the tasks.` + bulkHelp,
 // confirmStop asks before all instances of a production service stop. Released scripts pass no --yes, so it asks only
 // on a terminal.
 func (a *app) confirmStop(ctx context.Context, c *client.Client, j *api.Job, yes bool) (client.WriteOptions, error) {
-	stopsProduction := j.Kind == api.KindService && j.IsProduction() && !j.Paused
+	stopsProduction := j.Kind == api.KindService && j.Production && !j.Paused
 	if yes || !a.canAsk() || !stopsProduction {
 		return client.WriteOptions{}, nil
 	}

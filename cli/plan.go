@@ -68,7 +68,7 @@ func fetchPlans(ctx context.Context, c *client.Client, m *config.Manifest) ([]*a
 		}
 		return plans, nil
 	}
-	// A workflow may need other jobs of the file. Older schedulers have no workflows, and cannot plan jobs together.
+	// A workflow may need other jobs of the file.
 	if len(jobs) > 1 && slices.ContainsFunc(jobs, func(j config.Job) bool { return j.Spec.Kind == api.KindWorkflow }) {
 		return planTogether(ctx, c, jobs, pools)
 	}

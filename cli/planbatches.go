@@ -58,7 +58,7 @@ func (p *batchPlanner) planRange(ctx context.Context, from, to int) error {
 		return p.planAlone(ctx, from)
 	}
 	plans, err := planTogether(ctx, p.client, p.jobs[from:to], p.pools)
-	if isRejection(err) || lacksRoute(err) {
+	if isRejection(err) {
 		middle := (from + to) / 2
 		if err := p.planRange(ctx, from, middle); err != nil {
 			return err

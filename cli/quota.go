@@ -141,17 +141,12 @@ exceed the quota are rejected, and runs wait until the team uses less.`,
 			if isSet("weight") {
 				r.Weight = cmp.Or(weight, 1)
 			}
-			current, err := c.Quota(cmd.Context(), args[0])
+			_, err = c.Quota(cmd.Context(), args[0])
 			unknown := isNotFound(err)
-			if unknown {
-				current = &api.Quota{}
-			} else if err != nil {
+			if err != nil && !unknown {
 				return err
 			}
 			changed, err := c.UpdateQuota(cmd.Context(), args[0], r, client.WriteOptions{})
-			if lacksRoute(err) {
-				changed, err = c.SetQuota(cmd.Context(), args[0], mergeQuota(current, r), client.WriteOptions{})
-			}
 			if err != nil {
 				return err
 			}

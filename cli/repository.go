@@ -173,9 +173,6 @@ func printRepositoryContents(o *output, r *api.Repository) {
 		o.println()
 		printList(o, r.Jobs, "", []string{"JOB", "FILE", "COMMIT", "DEPLOY", "STATE", "SYNC", "NOTE"},
 			func(j api.RepositoryJob) []string {
-				if j.Gone { // older schedulers have no sync states
-					j.Sync = api.SyncOrphaned
-				}
 				return []string{
 					j.Job, j.File, fmt.Sprintf("%.8s", j.Commit), formatNonZero(j.Deploy), o.state(string(j.State)),
 					o.syncState(j.Sync), j.Detail,

@@ -1,27 +1,8 @@
 package cli
 
-import (
-	"context"
-	"errors"
-	"net/http"
+import "github.com/perigee-sched/perigee/api"
 
-	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
-)
-
-// jobSources returns the repositories that deploy a job, or nil if the scheduler is too old to report them.
-func jobSources(ctx context.Context, c *client.Client, job string) ([]api.Repository, error) {
-	sources, err := c.JobSources(ctx, job)
-	if p := new(api.Problem); errors.As(err, &p) {
-		switch p.Status {
-		case http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity:
-			return nil, nil
-		}
-	}
-	return sources, err
-}
-
-// printJobSources prints the result of jobSources: where the job comes from, and whether it matches the newest commit.
+// printJobSources prints the repositories that deploy a job, and whether it matches their newest commits.
 func printJobSources(o *output, sources []api.Repository) {
 	for _, r := range sources {
 		for _, j := range r.Jobs {

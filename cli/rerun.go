@@ -100,8 +100,6 @@ func planRerun(ctx context.Context, o *output, c *client.Client, t target, group
 	warnings, err := c.PlanRuns(ctx, t.job, client.RerunsOf(runs, changes))
 	var p *api.Problem
 	switch {
-	case rejectsField(err, "body.plan"):
-		o.warn("the scheduler is too old to check whether it would accept the new runs")
 	case errors.As(err, &p) && p.Status == http.StatusForbidden: // viewers may still list the runs
 		o.warn("the new runs were not checked: " + p.Error())
 	case err != nil:

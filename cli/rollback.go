@@ -49,17 +49,16 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 			if plan {
 				return planRollback(cmd.Context(), a.output, c, args[0], r.To)
 			}
-			options := client.WriteOptions{IdempotencyKey: key}
 			if !yes {
 				shown, err := confirmRollback(cmd.Context(), a, c, args[0], r)
 				if err != nil {
 					return err
 				}
-				shown.bind(&r, &options)
+				shown.bind(&r)
 			}
 			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)
 			defer cancel()
-			w, err := c.Rollback(ctx, args[0], r, options)
+			w, err := c.Rollback(ctx, args[0], r, client.WriteOptions{IdempotencyKey: key})
 			if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
 				return &exitError{code: codeSuperseded, err: err}
 			}
@@ -137,15 +136,11 @@ type shownRollback struct {
 }
 
 // bind makes a request do what was shown, or nothing.
-func (s shownRollback) bind(r *api.RollbackRequest, o *client.WriteOptions) {
+func (s shownRollback) bind(r *api.RollbackRequest) {
 	if s.to != nil {
 		r.To = s.to.Number
 	}
-	if s.job.IntentRevision == 0 { // an older scheduler
-		o.IfMatch = &s.job.Revision
-	} else {
-		r.BasedOn = &s.job.IntentRevision
-	}
+	r.BasedOn = &s.job.IntentRevision
 }
 
 // confirmRollback asks for confirmation, and names the deploy that the job would return to.

@@ -69,14 +69,7 @@ func TestRollback_NamesSecrets(t *testing.T) {
 func TestRollback_RequestsWhatItShowed(t *testing.T) {
 	t.Parallel()
 	shown := shownRollback{job: &api.Job{Revision: 5, IntentRevision: 70}, to: &api.Deploy{Number: 2}}
-	var current, older api.RollbackRequest
-	var o client.WriteOptions
-	shown.bind(&current, &o)
-	require.Equal(t, api.RollbackRequest{To: 2, BasedOn: new(uint64(70))}, current)
-	require.Nil(t, o.IfMatch, "a restart is no conflict")
-
-	shown.job.IntentRevision = 0
-	shown.bind(&older, &o)
-	require.Equal(t, api.RollbackRequest{To: 2}, older, "an older scheduler rejects based_on")
-	require.EqualValues(t, 5, *o.IfMatch)
+	var r api.RollbackRequest
+	shown.bind(&r)
+	require.Equal(t, api.RollbackRequest{To: 2, BasedOn: new(uint64(70))}, r)
 }

@@ -66,8 +66,7 @@ func (w *runGroupWatch) follow(ctx context.Context) error {
 	defer w.screen.close()
 	defer watchMesos(ctx, w.client, w.job)()
 	g, err := w.awaitEnd(ctx, w.client.FollowLiveRunGroup(ctx, w.job, w.group))
-	isOldScheduler := rejectsField(err, "query.allow_live_only")
-	if isOldScheduler || err == nil && w.needsHistory(g) {
+	if err == nil && w.needsHistory(g) {
 		g, err = w.awaitEnd(ctx, w.client.FollowRunGroup(ctx, w.job, w.group))
 	}
 	if err != nil {

@@ -145,8 +145,6 @@ func testRunGroup_WhileHistoryIsDown(t *testing.T) {
 	withEarlier := ended(api.RunCounts{Total: 2, Succeeded: 1, Failed: 1}, api.Run{ID: "old", State: "failed"}, own)
 	down := &api.Problem{Status: http.StatusServiceUnavailable, Type: "urn:perigee:history-unavailable",
 		Detail: "the database is down"}
-	tooOld := &api.Problem{Status: http.StatusUnprocessableEntity,
-		Errors: []api.ProblemField{{Location: "query.allow_live_only"}}}
 	const waits = "warning: waiting for the history"
 	for name, c := range map[string]struct {
 		group          string
@@ -159,7 +157,6 @@ func testRunGroup_WhileHistoryIsDown(t *testing.T) {
 		"a failure":               {"b", failed, down, "1 of 1 run of web/devel/hello did not succeed", false},
 		"a name that may be old":  {"b", succeeded, down, waits, false},
 		"history is back":         {"b", succeeded, withEarlier, "1 of 2 runs of web/devel/hello did not", false},
-		"an older scheduler":      {"b", tooOld, succeeded, "All 1 run", true},
 	} {
 		scheduler := newFakeAPI(t, map[string]any{
 			"POST " + helloPath + "/runs": &api.Written{Runs: []string{own.ID}},
@@ -175,25 +172,4 @@ func testRunGroup_WhileHistoryIsDown(t *testing.T) {
 		require.Contains(t, out+errs, c.want, name)
 		require.Equal(t, c.succeeds, code == 0, name)
 	}
-}
-
-func TestRerunGroup_WorksWithAnOlderScheduler(t *testing.T) {
-	t.Parallel()
-	now, writes := time.Now(), 0
-	r := newFakeAPI(t, map[string]any{
-		"GET /v1/jobs/ci/prod/test/run-groups/events": []*api.RunGroup{{
-			Runs: api.RunCounts{Total: 1, Failed: 1}, Ended: []api.Run{{ID: "r1", State: "failed"}}, EndedAt: &now,
-		}},
-		"POST /v1/jobs/ci/prod/test/runs": func(*http.Request) any {
-			if writes++; writes > 1 {
-				return api.Written{Runs: []string{"r2"}}
-			}
-			return &api.Problem{Status: http.StatusUnprocessableEntity,
-				Errors: []api.ProblemField{{Location: "body.skip_repeated", Message: "is unknown"}}}
-		},
-	})
-	code, out, errs := r.run("rerun", "ci/prod/test", "--group", "g")
-	require.Zero(t, code, errs)
-	require.Contains(t, out, "Started 1 run")
-	require.NotContains(t, r.lastWrite(), "skip_repeated")
 }

@@ -96,7 +96,7 @@ func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name str
 		return client.WriteOptions{}, nil
 	}
 	job, err := c.Job(ctx, name)
-	if err != nil || !job.IsProduction() {
+	if err != nil || !job.Production {
 		return client.WriteOptions{}, err
 	}
 	return a.confirmJob(ctx, c, job, "Stop all instances of "+name+"?")

@@ -118,20 +118,12 @@ func (w *scaleWatch) followScale(ctx context.Context, job *api.Job, progress str
 	return true, w.errorf(codeDeployFailed, "is scaled, but %s%s", job.Scale.Reason, details)
 }
 
-// hasSurplus reports whether tasks of removed instances have yet to end.
-func hasSurplus(job *api.Job) bool {
-	if job.Scale == nil { // an older scheduler
-		return placedTasks(job.Tasks) > job.Instances
-	}
-	return job.Scale.Surplus > 0
-}
-
 // checkSurplus reports whether a successful deploy has waited long enough for surplus tasks to stop.
 func (w *scaleWatch) checkSurplus(job *api.Job) bool {
 	switch {
 	case job.Paused && job.Tasks.Ready < w.instances:
 		w.warn(fmt.Sprintf("%s is paused: its instances start after `perigee resume %[1]s`", w.job))
-	case !hasSurplus(job):
+	case job.Scale == nil || job.Scale.Surplus == 0: // only services have a scale
 		return true
 	case w.isOverdue(job):
 		w.warn(fmt.Sprintf("%s is ready, but its surplus tasks have not stopped yet", w.job))
@@ -141,7 +133,7 @@ func (w *scaleWatch) checkSurplus(job *api.Job) bool {
 	return true
 }
 
-// judge decides if the scheduler has no verdict: it is of an older version, or a later deploy has removed it.
+// judge decides if the scheduler has no verdict on a spec, because a later deploy has removed it.
 func (w *scaleWatch) judge(ctx context.Context, job *api.Job, progress string) (done bool, err error) {
 	n, ready := w.instances, job.Tasks.Ready
 	switch {

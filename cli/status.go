@@ -49,7 +49,7 @@ shows all problems, and all tasks of a job. Output to a pipe or a file is never 
 			if err != nil {
 				return err
 			}
-			s.Sources, err = jobSources(cmd.Context(), c, args[0])
+			s.Sources, err = c.JobSources(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -297,7 +297,7 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown 
 		tasks = append(troubled, slices.DeleteFunc(slices.Clone(tasks), isTroubled)...)[:maxRows]
 	}
 	printSection(o, tasks, header, func(t api.Task) []string {
-		row := []string{nameWithinJob(o, &t), t.ID, o.state(t.Status())}
+		row := []string{nameWithinJob(o, &t), t.ID, o.state(t.Condition())}
 		if j.Kind == api.KindService {
 			ready := o.state(yesOrNo(t.Ready))
 			if t.Ready && unconfirmed[t.ID] != "" {

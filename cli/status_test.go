@@ -57,7 +57,7 @@ func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {
 			LatestDeploy: &api.Deploy{Number: 1, State: api.DeployFailed, Reason: "instance 0: " + message},
 			Attention:    []api.Attention{{Message: "1 task keeps failing: " + message}, {Message: message}}},
 		"GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{Items: []api.Task{failed, failed, failed,
-			{ID: "t-4", Job: job, Instance: new(0), State: "running", DetailedState: "failing", Restarts: 3,
+			{ID: "t-4", Job: job, Instance: new(0), State: "running", Status: "failing", Restarts: 3,
 				Host: "host-1", Ports: map[string]uint32{"http": 31000}}}},
 	}).run("status", job)
 	require.Zero(t, code, errs)

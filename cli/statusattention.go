@@ -25,12 +25,6 @@ func impactStyle(l api.ImpactLevel) textStyle { return severityStyles[l.Health()
 
 // impactsOf returns the impacts of a summary, and how many more there are.
 func impactsOf(s *api.Summary) (impacts []api.Impact, omitted int) {
-	if len(s.Impacts) == 0 { // an older scheduler has only the problems
-		for _, a := range s.Attention {
-			impacts = append(impacts, api.Impact{Since: a.At, Cause: a})
-		}
-		return impacts, s.AttentionOmitted
-	}
 	for _, c := range s.ImpactCounts {
 		omitted += c.Total
 	}
@@ -82,7 +76,7 @@ func printJobAttention(o *output, j *api.Job) {
 	if o.terminal {
 		for _, a := range api.MergeByCause(problems) {
 			o.println()
-			printDiagnosis(o, "", diagnosisOf(j.Kind, a))
+			printDiagnosis(o, "", diagnosisOf(a))
 		}
 		if len(problems) > 0 {
 			o.println()

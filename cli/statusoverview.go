@@ -53,20 +53,14 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	if err := c.Ready(ctx); err != nil {
 		status.NotReady = err.Error()
 	}
-	status.Held, err = c.HeldWork(ctx)
-	if isNotFound(err) {
-		status.Held = nil // an older scheduler
-	} else if err != nil {
+	if status.Held, err = c.HeldWork(ctx); err != nil {
 		return err
 	}
-	status.Quarantines, err = c.Quarantines(ctx)
-	if err != nil && !isNotFound(err) { // older schedulers have none
+	if status.Quarantines, err = c.Quarantines(ctx); err != nil {
 		return err
 	}
 	summary, err := c.Summary(ctx, "")
-	if isNotFound(err) {
-		summary = new(api.Summary)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	status.Attention, status.AttentionOmitted = summary.Attention, summary.AttentionOmitted
@@ -115,7 +109,7 @@ func printJobCounts(o *output, jobs []api.Job) {
 	}
 	counts := map[api.JobHealth]int{}
 	for _, j := range jobs {
-		counts[j.Condition()]++
+		counts[j.Health]++
 	}
 	o.println(jobsByHealth(o, counts) + ". `perigee job list` lists them.")
 }

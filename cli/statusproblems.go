@@ -96,7 +96,7 @@ func (c sharedCause) printDetails(o *output) {
 		heading += impactFacts(o, first)
 	}
 	o.println(heading + c.otherProblems())
-	d := diagnosisOf(first.Kind, first.Cause)
+	d := diagnosisOf(first.Cause)
 	differs := func(i api.Impact) bool { return i.Cause.Diagnosis.Consequence != d.Consequence }
 	if !slices.ContainsFunc(c, differs) {
 		printDiagnosis(o, "  ", d)
@@ -129,11 +129,7 @@ func impactFacts(o *output, i api.Impact) (text string) {
 func (c sharedCause) otherProblems() string {
 	more := 0
 	for _, i := range c {
-		if i.Cause.Diagnosis.Cause == "" { // an older scheduler
-			more += i.More
-		} else {
-			more += i.MoreCauses
-		}
+		more += i.MoreCauses
 	}
 	if more == 0 {
 		return ""

@@ -54,10 +54,10 @@ func clusterWithProblems(t *testing.T, total int, causes ...string) *fakeAPI {
 	summary := api.Summary{ImpactCounts: []api.ImpactCount{{Level: api.ImpactDown, Total: len(causes)}}}
 	for i := range total {
 		j := api.Job{Job: fmt.Sprint("payments/production/checkout-", i), Kind: api.KindService, Instances: 2,
-			DetailedState: "running", Health: api.HealthRunning,
+			Status: "running", Health: api.HealthRunning,
 			LatestDeploy: &api.Deploy{Number: 1234, State: api.DeployRolledBack}}
 		if i < len(causes) {
-			j.DetailedState, j.Health = "deploying", api.HealthDown
+			j.Status, j.Health = "deploying", api.HealthDown
 			j.Attention = []api.Attention{crashProblem(j.Job, causes[i])}
 			summary.Impacts = append(summary.Impacts, api.Impact{Level: api.ImpactDown, Wanted: 2, Cause: j.Attention[0]})
 		}
@@ -153,7 +153,7 @@ func TestStatusOnTerminal_LeadsWithTheCauseOfAJob(t *testing.T) {
 	}
 	r := newFakeAPI(t, map[string]any{
 		"GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{Items: tasks},
-		"GET /v1/jobs/" + job: api.Job{Job: job, Kind: api.KindService, DetailedState: "failing", Deploy: 2,
+		"GET /v1/jobs/" + job: api.Job{Job: job, Kind: api.KindService, Status: "failing", Deploy: 2,
 			Health: api.HealthDegraded, Attention: []api.Attention{crashing, failedDeploy},
 			LatestDeploy: &api.Deploy{Number: 2, State: api.DeployFailed, EndedAt: new(time.Now()),
 				Reason: "instance 99: " + crash, Diagnosis: failedDeploy.Diagnosis}},
@@ -233,16 +233,6 @@ func TestShownErrors_IgnoreOnlyTheAddressesOfChecks(t *testing.T) {
 	}
 	require.Equal(t, seeAbove, shown.once("GET http://127.0.0.1:31001/ok: status 500"))
 	require.Equal(t, seeAbove, shown.once("connect to 127.0.0.1:31001: connection refused"))
-}
-
-func TestJobList_SaysThatAnOlderSchedulerReportsNoHealth(t *testing.T) {
-	t.Parallel()
-	crashing := api.Job{Job: "web/prod/a", Kind: api.KindService, DetailedState: "failing",
-		Attention: []api.Attention{{Reason: api.AttentionTasksFailing, Message: crash}}}
-	r := newFakeAPI(t, map[string]any{"GET /v1/jobs": api.Page[api.Job]{Items: []api.Job{crashing}}})
-	code, out, errs := r.run("job", "list", "--state", "down")
-	require.NotZero(t, code, out)
-	require.Contains(t, errs, "--attention")
 }
 
 func TestStatusOnTerminal_NamesEachConsequenceOfASharedCause(t *testing.T) {

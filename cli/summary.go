@@ -56,9 +56,6 @@ func printClusterTotals(o *output, s *api.Summary) {
 		o.printf("%s: %s\n", formatAgentCounts(s.Agents), formatCapacity(s.Resources))
 	}
 	states := s.Statuses
-	if states == nil { // an older scheduler
-		states = s.Jobs
-	}
 	if o.terminal && s.Health != nil {
 		o.println(jobsByHealth(o, s.Health))
 	} else {

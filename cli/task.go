@@ -114,7 +114,7 @@ func printTask(o *output, t *api.Task, used []api.ProcessUsage) {
 }
 
 func printStartup(o *output, t *api.Task) {
-	if len(t.Startup) == 0 { // from an older scheduler
+	if len(t.Startup) == 0 {
 		return
 	}
 	o.println()

@@ -115,26 +115,10 @@ func (t *fileToken) pin(ctx context.Context) error {
 	return nil
 }
 
-// isAskedFor reports whether the server is a scheduler that requires a token. Older ones lack /v1/login, and identify
-// themselves only in their challenge.
+// isAskedFor reports whether the server is a scheduler that requires a token.
 func (t *fileToken) isAskedFor(ctx context.Context) (bool, error) {
-	challenges := &challengeRecorder{base: t.base}
-	methods, err := loginMethods(ctx, challenges, t.url)
-	return err == nil && methods.TokenRequired && !challenges.isForeign, err
-}
-
-// challengeRecorder notes whether a response with status 401 came from a server other than a scheduler.
-type challengeRecorder struct {
-	base      http.RoundTripper
-	isForeign bool
-}
-
-func (c *challengeRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := c.base.RoundTrip(r)
-	if err == nil && resp.StatusCode == http.StatusUnauthorized {
-		c.isForeign = !strings.Contains(resp.Header.Get("WWW-Authenticate"), `realm="perigee"`)
-	}
-	return resp, err
+	methods, err := loginMethods(ctx, t.base, t.url)
+	return err == nil && methods.TokenRequired, err
 }
 
 // withToken returns a transport that sends a token to one scheduler.

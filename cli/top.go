@@ -46,9 +46,8 @@ are judged by the last 7 days, and other jobs by the last 30.`,
 				if err != nil {
 					return err
 				}
-				// Released scripts expect an empty report for a team or job that does not exist.
 				if err := checkUsageFilter(cmd.Context(), c, f.Team, f.Job, len(w.Items)+w.Unmeasured); err != nil {
-					a.warn(err.Error())
+					return err
 				}
 				return showWaste(a.output, w)
 			}

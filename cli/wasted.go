@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
@@ -45,9 +44,7 @@ func printWaste(o *output, w api.Waste) {
 	}
 	o.printf("%s requests %s for each task, and used at most %s (%s).\n", w.Job, cpusAndMemory(w.Asked),
 		cpusAndMemory(api.Resources{CPUs: w.Used.CPUs, Memory: w.Used.Memory}), basis)
-	// Earlier schedulers send no line.
-	o.printf("  %s\n", cmp.Or(w.Line,
-		fmt.Sprintf("resources: {cpus: %s, memory: %s}", formatNumber(w.Write.CPUs), w.Write.Memory)))
+	o.printf("  %s\n", w.Line)
 	o.printf("  would free %s%s.\n", cpusAndMemory(w.Wasted), average)
 	switch {
 	case w.Provisional:

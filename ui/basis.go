@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 )
 
@@ -62,13 +60,13 @@ func digestOf(value any) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// submittedBasis returns the basis in a form. It is nil for a form of an older scheduler.
-func submittedBasis(form url.Values) *uint64 {
+// submittedBasis returns the basis in a form.
+func submittedBasis(form url.Values) (uint64, error) {
 	basis, err := strconv.ParseUint(form.Get(basisField), 10, 64)
 	if err != nil {
-		return nil
+		return 0, errOutdated
 	}
-	return &basis
+	return basis, nil
 }
 
 // loadBasis notes the current state in a form.
@@ -95,7 +93,7 @@ func (f *form) inputsDigest(values url.Values) string {
 // checkCurrent returns errOutdated if a submitted form has another basis than f, or if the same inputs now have another
 // preview. It leaves the current preview in f.
 func (f *form) checkCurrent(v *visit, values url.Values) error {
-	isOutdated := values.Has(basisField) && values.Get(basisField) != f.Basis
+	isOutdated := values.Get(basisField) != f.Basis
 	if shown := values.Get(previewField); isOutdated || strings.HasPrefix(shown, f.inputsDigest(values)) {
 		if err := f.loadPreview(v, values); err != nil {
 			return err
@@ -110,24 +108,16 @@ func (f *form) checkCurrent(v *visit, values url.Values) error {
 
 // jobPrecondition returns the options for a write that must not follow a newer change of the job than its form has.
 func (v *visit) jobPrecondition(form url.Values) (client.WriteOptions, error) {
-	basis := submittedBasis(form)
-	if basis == nil {
-		return writeOptions(), nil
+	basis, err := submittedBasis(form)
+	if err != nil {
+		return client.WriteOptions{}, err
 	}
 	j, err := v.Job(v.ctx(), v.job())
 	if err != nil {
 		return client.WriteOptions{}, err
 	}
-	if j.IntentRevision != *basis {
+	if j.IntentRevision != basis {
 		return client.WriteOptions{}, errOutdated
 	}
 	return client.WriteOptions{IfMatch: &j.Revision}, nil
-}
-
-// rejectsField reports whether the API has rejected a field of a body, as an older leader does during an upgrade.
-func rejectsField(err error, name string) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && slices.ContainsFunc(p.Errors, func(f api.ProblemField) bool {
-		return strings.TrimPrefix(f.Location, "body.") == name
-	})
 }

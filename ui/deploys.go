@@ -157,15 +157,12 @@ func promoteAction() *action {
 			if err != nil {
 				return "", "", err
 			}
-			step, _ := strconv.ParseUint(form.Get("step"), 10, 32) // the form of an older scheduler has none
-			if step != 0 && d.Rollout != nil && d.Rollout.Step != int(step) {
+			step, err := strconv.ParseUint(form.Get("step"), 10, 32)
+			if d.Rollout != nil && (err != nil || d.Rollout.Step != int(step)) {
 				return "", "", errOutdated
 			}
 			path := pathOf("v1/jobs", d.Job, "deploys", d.Number, "promote")
 			err = v.post(path, api.PromoteRequest{Step: uint32(step)}, new(api.WrittenDeploy))
-			if rejectsField(err, "step") {
-				_, err = v.PromoteDeploy(v.ctx(), d.Job, d.Number, false, writeOptions())
-			}
 			return "The deploy goes to its next step.", "", err
 		}}
 }

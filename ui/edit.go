@@ -23,7 +23,7 @@ type editPage struct {
 	Plan          *api.Plan
 	Problem       *api.Problem
 	Source        jobSource
-	Basis         string // an editBasis; "" in the form of an older scheduler
+	Basis         string // an editBasis
 	Conflict      *editConflict
 }
 
@@ -49,7 +49,7 @@ func (v *visit) specText(j *api.Job) (string, error) {
 		return "", err
 	}
 	if spec == nil {
-		return "", errors.New("this scheduler cannot read the job's spec: upgrade it")
+		return "", errors.New("this scheduler cannot read the job's spec")
 	}
 	var shown any = spec
 	switch spec.Kind {
@@ -122,17 +122,13 @@ func (p *editPage) submit(v *visit) (*api.WrittenDeploy, error) {
 	if err != nil {
 		return nil, err
 	}
-	request := map[string]any{"spec": spec, "message": p.Message}
-	var opened editBasis
-	if p.Basis != "" {
-		if opened, err = parseEditBasis(p.Basis); err != nil {
-			return nil, err
-		}
-		p.Conflict, err = v.findEditConflict(opened)
-		if err != nil || p.Conflict != nil {
-			return nil, err
-		}
-		request["based_on"] = opened.intent
+	opened, err := parseEditBasis(p.Basis)
+	if err != nil {
+		return nil, err
+	}
+	p.Conflict, err = v.findEditConflict(opened)
+	if err != nil || p.Conflict != nil {
+		return nil, err
 	}
 	if v.r.PostFormValue("do") != "deploy" {
 		if err = v.post("/v1/jobs/"+v.job()+"/plan", spec, &p.Plan); err == nil {
@@ -145,20 +141,12 @@ func (p *editPage) submit(v *visit) (*api.WrittenDeploy, error) {
 			Title: "Not confirmed", Detail: "Type " + p.Confirm + " to confirm: preview the changes again.",
 		}
 	}
-	deploy, err := v.postDeploy(request)
+	var deploy *api.WrittenDeploy
+	request := map[string]any{"spec": spec, "message": p.Message, "based_on": opened.intent}
+	err = v.post("/v1/jobs/"+v.job()+"/deploys", request, &deploy)
 	var problem *api.Problem
 	if errors.As(err, &problem) && problem.Type == api.ProblemSuperseded {
 		p.Conflict, _ = v.findEditConflict(opened) // without it, the problem still names the newer change
-	}
-	return deploy, err
-}
-
-func (v *visit) postDeploy(request map[string]any) (deploy *api.WrittenDeploy, err error) {
-	path := "/v1/jobs/" + v.job() + "/deploys"
-	err = v.post(path, request, &deploy)
-	if rejectsField(err, "based_on") {
-		delete(request, "based_on")
-		err = v.post(path, request, &deploy)
 	}
 	return deploy, err
 }

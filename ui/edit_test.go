@@ -85,7 +85,7 @@ func TestEdit_AcceptsUnchangedJobs(t *testing.T) {
 				require.NoError(t, err)
 			}
 		}
-		written, err := c.PutJob(t.Context(), &spec, client.PutOptions{Supersede: true})
+		written, err := c.PutJob(t.Context(), &spec, client.PutOptions{Replace: true})
 		require.NoError(t, err, spec.Job)
 
 		editor := "http://" + s.at + "/ui/jobs/" + spec.Job + "/edit"

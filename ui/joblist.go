@@ -52,12 +52,7 @@ func (v *visit) loadJobList() (string, any, error) {
 		State: v.query("state"), Sort: api.JobOrder(v.query("sort")), Reverse: v.query("reverse") == "true",
 		query: v.r.URL.Query(),
 	}
-	filter := l.filter()
-	page, err := v.Jobs(v.ctx(), filter)
-	if rejectsField(err, "query.recent_runs") { // an older leader has answered
-		filter.RecentRuns = false
-		page, err = v.Jobs(v.ctx(), filter)
-	}
+	page, err := v.Jobs(v.ctx(), l.filter())
 	if err != nil {
 		return "", nil, err
 	}

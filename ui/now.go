@@ -53,14 +53,6 @@ func (n *nowPage) Unlisted() []api.JobPending {
 	})
 }
 
-// OtherProblems returns how many problems a row leaves out. An older leader reports no causes.
-func (*nowPage) OtherProblems(i api.Impact) int {
-	if i.Cause.Diagnosis.Cause == "" {
-		return i.More
-	}
-	return i.MoreCauses
-}
-
 // IsUnknownTeam reports whether the page is filtered by a team that has no jobs, as far as the visitor may see.
 func (n *nowPage) IsUnknownTeam() bool { return n.Team != "" && !slices.Contains(n.Teams, n.Team) }
 

@@ -32,7 +32,11 @@ func rollbackAction() *action {
 
 // rollBack returns to the deploy in the form, and never to a default, which may have changed since it was shown.
 func rollBack(v *visit, form url.Values) (note, next string, err error) {
-	r := api.RollbackRequest{DeployNotes: api.DeployNotes{Message: form.Get("message")}, BasedOn: submittedBasis(form)}
+	basis, err := submittedBasis(form)
+	if err != nil {
+		return "", "", err
+	}
+	r := api.RollbackRequest{DeployNotes: api.DeployNotes{Message: form.Get("message")}, BasedOn: &basis}
 	r.To, err = rollbackTarget(form)
 	if err != nil {
 		return "", "", err
@@ -45,10 +49,6 @@ func rollBack(v *visit, form url.Values) (note, next string, err error) {
 		return "", "", err
 	}
 	d, err := v.Rollback(v.ctx(), v.job(), r, precondition)
-	if rejectsField(err, "based_on") {
-		r.BasedOn = nil
-		d, err = v.Rollback(v.ctx(), v.job(), r, precondition)
-	}
 	if err == nil && !d.Changed {
 		return deployResult(d, nil, fmt.Sprintf("Nothing to change: the job already has the spec of deploy %d.", r.To))
 	}

@@ -149,7 +149,7 @@ func (s *sessions) save(w http.ResponseWriter, sess session) error {
 		return err
 	}
 	value, err := s.seal(s.cookieName(), text)
-	if len(value) > maxCookieSize*maxCookies { // only then, because older schedulers cannot read it
+	if len(value) > maxCookieSize*maxCookies {
 		value, err = s.seal(s.cookieName(), deflate(text))
 	}
 	if err != nil {

@@ -253,6 +253,7 @@ func (c *Client) responseError(resp *http.Response) error {
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "application/problem+json") &&
 		json.Unmarshal(body, p) == nil && (p.Title != "" || p.Detail != "" || len(p.Errors) > 0) {
 		p.Status = resp.StatusCode
+		c.explainSkew(resp, p)
 		c.rewrite(p)
 		return p
 	}

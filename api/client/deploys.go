@@ -197,8 +197,8 @@ func writeGroup[T any](ctx context.Context, c *Client, rest string, body any, o 
 	return writeAs[T](ctx, c, r, o)
 }
 
-// ProductionStages returns the stages whose jobs are production, or nil if the scheduler is too old to report them. It
-// retries like a write, so that a deploy that asks first still survives a failover.
+// ProductionStages returns the stages whose jobs are production. It retries like a write, so that a deploy that asks
+// first still survives a failover.
 func (c *Client) ProductionStages(ctx context.Context) ([]string, error) {
 	caller, err := writeWithRetries[api.Caller](ctx, c, request{method: http.MethodGet, path: "/v1/whoami"})
 	if err != nil {

@@ -110,9 +110,6 @@ func (e *Events) All(ctx context.Context) iter.Seq2[api.Event, error] {
 	}
 }
 
-// backlogIdleTimeout is the pause that ends the backlog of an older scheduler, which does not mark its end.
-const backlogIdleTimeout = 400 * time.Millisecond
-
 // Backlog yields the events that had already happened when the stream was opened. It must be called before Next, which
 // continues after them. Unlike Next, it fails if the connection is lost.
 func (e *Events) Backlog(ctx context.Context) iter.Seq2[api.Event, error] {
@@ -121,20 +118,13 @@ func (e *Events) Backlog(ctx context.Context) iter.Seq2[api.Event, error] {
 			yield(api.Event{}, net.ErrClosed)
 			return
 		}
-		end, timeout := e.stream.header.Get(api.HeaderBacklogEnd), idleTimeout
-		if end == "" {
-			timeout = backlogIdleTimeout
-		}
-		for end == "" || e.filter.After != end {
-			readCtx, cancel := context.WithTimeout(ctx, timeout)
+		for end := e.stream.header.Get(api.HeaderBacklogEnd); e.filter.After != end; {
+			readCtx, cancel := context.WithTimeout(ctx, idleTimeout)
 			event, err := e.read(readCtx)
-			idle := readCtx.Err() != nil && ctx.Err() == nil
 			cancel()
 			if err != nil {
 				e.Close()
-				if end != "" || !idle {
-					yield(api.Event{}, fmt.Errorf("read past events: %w", cmp.Or(ctx.Err(), err)))
-				}
+				yield(api.Event{}, fmt.Errorf("read past events: %w", cmp.Or(ctx.Err(), err)))
 				return
 			}
 			if event != nil && !yield(*event, nil) {

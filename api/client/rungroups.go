@@ -37,7 +37,7 @@ func (c *Client) FollowRunGroup(ctx context.Context, job, group string) iter.Seq
 }
 
 // FollowLiveRunGroup is like FollowRunGroup, but does not wait while history cannot be read. It then yields states with
-// LiveOnly, which may lack failures. Older schedulers reject the request because of query.allow_live_only.
+// LiveOnly, which may lack failures.
 func (c *Client) FollowLiveRunGroup(ctx context.Context, job, group string) iter.Seq2[*api.RunGroup, error] {
 	return c.followRunGroup(ctx, job, url.Values{"group": {group}, "allow_live_only": {"true"}})
 }
@@ -156,7 +156,7 @@ func (c *Client) startInBatches(
 		if len(started) > 0 {
 			r.Continues = started[0]
 		}
-		written, err := c.startBatch(ctx, job, r, o)
+		written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs", body: r}, o)
 		nameReruns(err, batch)
 		if err != nil && len(started) > 0 {
 			err = fmt.Errorf("%d of %d runs were started; the others were not: %w", len(started), len(runs), err)
@@ -167,19 +167,6 @@ func (c *Client) startInBatches(
 		started, warnings = append(started, written.Runs...), appendNew(warnings, written.Warnings)
 	}
 	return started, warnings, nil
-}
-
-// startBatch sends one request for runs. A scheduler that is too old for its options gets it again without them.
-func (c *Client) startBatch(ctx context.Context, job string, r api.StartRuns, o WriteOptions) (*api.Written, error) {
-	written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs", body: r}, o)
-	isOption := func(f api.ProblemField) bool {
-		return f.Location == "body.skip_repeated" || f.Location == "body.continues"
-	}
-	var p *api.Problem
-	if errors.As(err, &p) && slices.ContainsFunc(p.Errors, isOption) {
-		return c.StartRuns(ctx, job, r.Runs, o)
-	}
-	return written, err
 }
 
 // appendNew appends the texts that all does not have yet.

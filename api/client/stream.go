@@ -19,8 +19,8 @@ import (
 const (
 	// idleTimeout is how long a connection may be silent. The server sends a heartbeat every 15 s.
 	idleTimeout = 45 * time.Second
-	// maxEvent limits one line of the stream, in bytes.
-	maxEvent = 16 << 20
+	// maxEvent limits one line of the stream, in bytes. The longest has the endpoints of all services of a cluster.
+	maxEvent = 256 << 20
 )
 
 // message is one server-sent event. A message without data only reports the position in the stream.

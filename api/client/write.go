@@ -149,8 +149,8 @@ type PutOptions struct {
 	WriteOptions
 	// Create makes PutJob fail if the job exists.
 	Create bool
-	// Supersede replaces a deploy in progress. Without it, such a deploy makes PutJob fail.
-	Supersede bool
+	// Replace supersedes a deploy in progress. Without it, such a deploy makes PutJob fail.
+	Replace bool
 	// Message is stored with the deploy.
 	Message string
 }
@@ -169,8 +169,8 @@ func (c *Client) PutJob(ctx context.Context, spec *api.Spec, o PutOptions) (*api
 	if o.Create {
 		r.header.Set("If-None-Match", "*")
 	}
-	if o.Supersede {
-		r.query.Set("supersede", "true")
+	if o.Replace {
+		r.query.Set("replace", "true")
 	}
 	setParam(r.query, "message", o.Message)
 	return c.write(ctx, r, o.WriteOptions)

@@ -17,6 +17,8 @@ type Problem struct {
 	Message string // why the value is invalid, and what is allowed
 	Value   any    // the given value, if that helps
 	At      Position
+	// Unknown means that there is no field with this path.
+	Unknown bool
 	// Meant is the suggested replacement for an unknown path.
 	Meant string
 	// More is the number of further problems that this one stands for, see Limit.
@@ -362,7 +364,7 @@ func (d *decoder) failUnknown(f Field, t reflect.Type, path string) {
 	if d.dropIfFull() {
 		return
 	}
-	p := Problem{Path: Join(path, f.Name), At: f.At}
+	p := Problem{Path: Join(path, f.Name), At: f.At, Unknown: true}
 	names := Names(t, d.key)
 	near, nested, at := Nearest(f.Name, names), findNestedField(t, d.key, f.Name), findNestedField(d.root, d.key, f.Name)
 	if alias := fieldByAlias(t, d.key, f.Name); alias != "" && at != f.Name {

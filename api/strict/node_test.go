@@ -50,7 +50,8 @@ func TestDecodeReportsLocations(t *testing.T) {
 	}
 	places, problems := strict.Decode(tree, &into, "json")
 	require.Equal(t, []strict.Problem{
-		{Path: `a["ü"]`, Message: `unknown field "ü"; known here: b`, At: strict.Position{Line: 2, Column: 9}},
+		{Path: `a["ü"]`, Message: `unknown field "ü"; known here: b`, Unknown: true,
+			At: strict.Position{Line: 2, Column: 9}},
 		{
 			Path:    "a.b[1]",
 			Message: `wants a whole number, not the string "x"`,

@@ -210,8 +210,11 @@ func (f *Follower) reportMissing(ctx context.Context) error {
 	return nil
 }
 
+// jobTimeout limits the request for a missing job.
+const jobTimeout = 45 * time.Second
+
 func (f *Follower) missingReason(ctx context.Context, job string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, idleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
 	defer cancel()
 	j, err := f.GetJob(ctx, job)
 	var p *api.Problem

@@ -37,7 +37,7 @@ func resolveVersion(info *debug.BuildInfo, version, commit, date string) (string
 		settings[s.Key] = s.Value
 	}
 	commit, date = cmp.Or(commit, settings["vcs.revision"]), cmp.Or(date, settings["vcs.time"])
-	if module := info.Main.Version; version == unknownVersion && module != "" && module != "(devel)" {
+	if module := moduleVersion(info); version == unknownVersion && module != "" && module != "(devel)" {
 		version = strings.TrimSuffix(module, "+incompatible")
 	}
 	if parts := pseudoVersion().FindStringSubmatch(version); parts != nil {
@@ -47,4 +47,17 @@ func resolveVersion(info *debug.BuildInfo, version, commit, date string) (string
 		}
 	}
 	return version, commit, date
+}
+
+// modulePath is the path of Perigee's module.
+const modulePath = "github.com/perigee-sched/perigee"
+
+// moduleVersion returns the version of Perigee's module, which is a dependency in a program that uses the Go client.
+func moduleVersion(info *debug.BuildInfo) string {
+	for _, module := range info.Deps {
+		if module.Path == modulePath {
+			return module.Version
+		}
+	}
+	return info.Main.Version
 }

@@ -37,3 +37,11 @@ func TestVersion_HoweverItWasBuilt(t *testing.T) {
 		})
 	}
 }
+
+func TestVersion_InAProgramThatUsesTheClient(t *testing.T) {
+	t.Parallel()
+	info := &debug.BuildInfo{Main: debug.Module{Version: "v9.0.0"},
+		Deps: []*debug.Module{{Path: modulePath, Version: "v1.2.0"}}}
+	version, _, _ := resolveVersion(info, unknownVersion, "", "")
+	require.Equal(t, "v1.2.0", version)
+}

@@ -386,6 +386,11 @@ func testAccess_HidesVersionFromAnonymousCallers(t *testing.T) {
 	strangers := w.do("GET", "/openapi.json", "").body
 	require.NotContains(t, strangers, "1.4.0-x")
 	require.Equal(t, strings.Replace(reported, "1.4.0-x", "undisclosed", 1), strangers)
+	require.Equal(t, "1.4.0-x", w.do("GET", "/v1/jobs", "", w.token("viewer", "web")).header.Get(api.HeaderVersion))
+	for _, path := range []string{"/v1/jobs", "/v1/none", "/v1/login?none=1"} {
+		a := w.do("GET", path, "", "User-Agent: perigee/1.3.0")
+		require.NotContains(t, fmt.Sprint(a.header, a.body), "1.4.0-x", path)
+	}
 }
 
 // A forbidden write is rejected before its body is read, both by the leader and by a standby that forwards it.

@@ -60,9 +60,9 @@ func testImpacts_CrashLoopKeepsItsStart(t *testing.T) {
 	const job = "web/prod/shop"
 	w := begin(t)
 	w.put(job, `{"kind":"service","ready":{"after":"1s"},`+work+`}`)
-	require.Equal(t, "starting", w.awaitRunning(job, 1)[0].Status())
+	require.Equal(t, "starting", w.awaitRunning(job, 1)[0].Condition())
 	bubble.Advance(time.Hour)
-	require.Equal(t, "ready", w.instance(job).Status())
+	require.Equal(t, "ready", w.instance(job).Condition())
 	require.Empty(t, w.impacts())
 
 	began := time.Now()
@@ -78,7 +78,7 @@ func testImpacts_CrashLoopKeepsItsStart(t *testing.T) {
 		w.end(w.instance(job).ID, 1)
 	}
 	require.Equal(t, []string{job + " down 0/1 tasks_failing"}, w.impacts())
-	require.Equal(t, "failing", w.instance(job).Status())
+	require.Equal(t, "failing", w.instance(job).Condition())
 	require.Equal(t, 4, w.instance(job).Restarts)
 	w = w.restart()
 	require.WithinDuration(t, began, *read[api.Summary](w, "/v1/summary").Impacts[0].Since, time.Second)

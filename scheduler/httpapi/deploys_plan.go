@@ -56,7 +56,7 @@ func (s *handlerDeps) planOf(
 ) api.Plan {
 	out := plan.Of(ctx.Err, v, v.Observed, job.Spec(), job.Images(), s.resolver.MirrorChanges(v, job)...)
 	out.Copies, out.Production = plannedCopies(job), s.isProduction(job.Key())
-	out.IntentRevision = new(v.IntentRevision(job.Key()))
+	out.IntentRevision = v.IntentRevision(job.Key())
 	if r := planned.Rejection; r == nil || r.Temporary { // otherwise, no deploy will have this digest
 		out.Digest = api.Digest(job.Root().Canonical)
 	}

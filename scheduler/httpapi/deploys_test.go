@@ -462,13 +462,11 @@ func testPut_ReplacesADeployInProgress(t *testing.T) {
 	w.mesos.setStuck(true)
 	w.put(shop, site(`"env": {"V": "1"}`))
 	w.do("PUT", "/v1/jobs/"+shop, site(`"env": {"V": "2"}`)).problem(http.StatusConflict)
-	for i, word := range []string{"replace", "supersede"} {
-		a := w.do("PUT", "/v1/jobs/"+shop+"?"+word+"=true", site(fmt.Sprintf(`"env": {"V": "%d"}`, i+2)))
-		require.Equal(t, http.StatusOK, a.status, a.body)
-		job, err := w.Job(ctx, shop)
-		require.NoError(t, err)
-		require.EqualValues(t, i+2, job.LatestDeploy.Number)
-	}
+	a := w.do("PUT", "/v1/jobs/"+shop+"?replace=true", site(`"env": {"V": "2"}`))
+	require.Equal(t, http.StatusOK, a.status, a.body)
+	job, err := w.Job(ctx, shop)
+	require.NoError(t, err)
+	require.EqualValues(t, 2, job.LatestDeploy.Number)
 }
 
 func TestRollback_WarnsIfItUndoesARollback(t *testing.T) {

@@ -159,7 +159,6 @@ type putJobInput struct {
 	Match
 	IfNoneMatch string `header:"If-None-Match" enum:"*" doc:"With *, create the job, and fail if it exists"`
 	Replace     bool   `query:"replace" doc:"Supersede a deploy in progress; otherwise the request fails"`
-	Supersede   bool   `query:"supersede" doc:"The same as replace"`
 	Message     string `query:"message" maxLength:"1024" doc:"Message that is kept with the deploy"`
 }
 
@@ -179,7 +178,7 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	out, err := s.executeJobWrite(ctx, core.PutJob{
 		Job: job, IfMatch: in.revision, Create: in.IfNoneMatch != "",
 		Notes:     core.Notes{Author: writeRequestOf(ctx).actor, Message: in.Message},
-		Supersede: in.Replace || in.Supersede,
+		Supersede: in.Replace,
 	})
 	if err != nil {
 		return nil, err

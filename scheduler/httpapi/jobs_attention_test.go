@@ -59,7 +59,7 @@ func testAttention_BuildOutlivesItsRuns(t *testing.T) {
 	}
 	require.Nil(t, w.engine.View().Run(job, red[0]))
 	require.Contains(t, w.attention(job)[0].Message, "1 run of red failed: n=0")
-	require.Equal(t, "failed", read[api.Job](w, "/v1/jobs/"+job).Status())
+	require.Equal(t, "failed", read[api.Job](w, "/v1/jobs/"+job).Status)
 	groups, err := w.RunGroups(ctx, job)
 	require.NoError(t, err)
 	require.Equal(t, 1, groups.Items[0].Runs.Failed)
@@ -70,7 +70,7 @@ func testAttention_BuildOutlivesItsRuns(t *testing.T) {
 	require.Len(t, w.attention(job), 1, "one passing test is not a passing build")
 	w.end(w.taskOf(job, green[1]), 0)
 	require.Empty(t, w.attention(job))
-	require.Equal(t, "succeeded", read[api.Job](w, "/v1/jobs/"+job).Status())
+	require.Equal(t, "succeeded", read[api.Job](w, "/v1/jobs/"+job).Status)
 }
 
 func TestAttention_Workflow(t *testing.T) { bubble.Run(t, testAttention_Workflow) }
@@ -103,7 +103,7 @@ func testAttention_Workflow(t *testing.T) {
 	_, err = w.Rerun(ctx, job, api.Rerun{Runs: started.Runs}, client.WriteOptions{})
 	require.NoError(t, err)
 	w.end(w.awaitRunning(job+"--load", 1)[0].ID, 0)
-	require.EqualValues(t, "succeeded", read[api.Job](w, "/v1/jobs/"+job).Status(), "the rerun succeeds")
+	require.EqualValues(t, "succeeded", read[api.Job](w, "/v1/jobs/"+job).Status, "the rerun succeeds")
 	require.Empty(t, w.attention(job))
 
 	w.awaitHistory()

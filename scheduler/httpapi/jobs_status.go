@@ -20,7 +20,7 @@ func (s *handlerDeps) isProduction(job string) bool {
 }
 
 // deployFailures describes the jobs whose deploy or scaling has failed, and that have not recovered. The list is never
-// nil, so that clients can tell it from the response of an older scheduler.
+// nil, so that the response always has the field.
 func (s *handlerDeps) deployFailures(v *engine.View, jobs ...string) []string {
 	all := []string{}
 	for _, key := range jobs {

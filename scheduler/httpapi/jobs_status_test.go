@@ -19,7 +19,7 @@ const crashing = `{"job":"web/prod/shop","kind":"service","command":"./broken","
 // requireStatus checks that the only job, the summary and all filters agree.
 func (w *world) requireStatus(job, want string) {
 	w.Helper()
-	require.Equal(w, want, read[api.Job](w, "/v1/jobs/"+job).DetailedState)
+	require.Equal(w, want, read[api.Job](w, "/v1/jobs/"+job).Status)
 	require.Equal(w, map[string]int{want: 1}, read[api.Summary](w, "/v1/summary").Statuses)
 	for _, status := range api.JobStatuses() {
 		found := read[api.Page[api.Job]](w, "/v1/jobs?status="+status).Items
@@ -84,7 +84,7 @@ func testProduction_FollowsTheSetting(t *testing.T) {
 		plan := w.do("POST", "/v1/jobs/"+job+"/plan", batch).body
 		require.Equal(t, want, strings.Contains(plan, `"production":true`), plan)
 		w.put(job, batch)
-		require.Equal(t, want, read[api.Job](w, "/v1/jobs/"+job).IsProduction(), job)
+		require.Equal(t, want, read[api.Job](w, "/v1/jobs/"+job).Production, job)
 	}
 }
 

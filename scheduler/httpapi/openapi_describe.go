@@ -303,6 +303,7 @@ func apiConfig(version string) huma.Config {
 		},
 		Formats:       map[string]huma.Format{"application/json": jsonFormat, "json": jsonFormat},
 		DefaultFormat: "application/json",
+		Transformers:  []huma.Transformer{addVersions},
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // fieldValues lists the possible values of fields whose types do not define them.
 var fieldValues = map[string][]godoc.Value{
 	"Job.State":               jobStateValues,
-	"Job.DetailedState":       jobStatusValues,
+	"Job.Status":              jobStatusValues,
 	"Task.State":              taskStateValues,
 	"Moment.State":            taskStateValues,
 	"InstanceProgress.State":  taskStateValues,

@@ -123,6 +123,7 @@ func (s *relay) proxy(
 				resp.Header.Del(name)
 			}
 			w.Header().Del(api.HeaderIndex)
+			w.Header().Del(api.HeaderVersion)
 			s.waitForWrite(ctx, r, resp)
 			return nil
 		},

@@ -98,6 +98,7 @@ func (p *pair) start() *world {
 		InitCode:        "code of " + w.url,
 		FailoverTimeout: max(p.takeover, 1),
 		Log:             slog.New(slog.DiscardHandler),
+		Version:         fmt.Sprint("v", len(p.all)),
 	})
 	require.NoError(p, err)
 	w.server = s

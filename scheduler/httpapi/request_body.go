@@ -24,7 +24,7 @@ func (r *bodyValidator) add(at string, found []strict.Problem) {
 			r.omitted += f.More
 			continue
 		}
-		r.addField(at, api.ProblemField{Location: f.Path, Message: f.Message, Value: f.Value})
+		r.addField(at, api.ProblemField{Location: f.Path, Message: f.Message, Value: f.Value, Unknown: f.Unknown})
 	}
 }
 

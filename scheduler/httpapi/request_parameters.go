@@ -22,7 +22,7 @@ func checkParameters(ctx huma.Context, next func(huma.Context)) {
 	if problems := invalidParameters(ctx.Operation(), r.URL.Query()); len(problems) > 0 {
 		p := invalidInput("", nil, "")
 		p.Errors = problems
-		p.write(w)
+		p.withVersions(r).write(w)
 		return
 	}
 	next(ctx)
@@ -38,15 +38,16 @@ func invalidParameters(op *huma.Operation, given url.Values) (problems []api.Pro
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		field, values, near := api.ProblemField{Location: "query." + name}, given[name], ""
+		field.Unknown = !slices.Contains(known, name)
 		if len(problems) < strict.MaxProblems { // the response lists no others
 			near = strict.Nearest(name, known)
 		}
 		switch {
-		case !slices.Contains(known, name) && near != "":
+		case field.Unknown && near != "":
 			field.Message = fmt.Sprintf("unknown query parameter: did you mean %q?", near)
-		case !slices.Contains(known, name) && len(known) == 0:
+		case field.Unknown && len(known) == 0:
 			field.Message = "unknown query parameter: this route takes none"
-		case !slices.Contains(known, name):
+		case field.Unknown:
 			field.Message = "unknown query parameter: this route takes " + strings.Join(known, ", ")
 		case len(values) > 1 && !lists[name]:
 			field.Message, field.Value = "is given twice", strings.Join(values, ", ")

@@ -226,7 +226,7 @@ func testBadInput(t *testing.T) {
 		{"XML", put, "<job/>", 415, "", "application/json"},
 		{"unknown query", put + "?supercede=true", service, 422, "query.supercede", "unknown"},
 		{"malformed query", put + "?message=%%", service, 400, "", "query"},
-		{"bad query", put + "?supersede=maybe", service, 422, "query.supersede", "true or false"},
+		{"bad query", put + "?replace=maybe", service, 422, "query.replace", "true or false"},
 		{"unknown parameter", runs, `{"runs":[{"parameters":{"m":"1"}}]}`, 422,
 			"body.runs[0].parameters.m", "not known"},
 		{"bad parameter", runs, `{"runs":[{},{"parameters":{"n":"x"}}]}`, 422, "body.runs[1].parameters.n", "x"},

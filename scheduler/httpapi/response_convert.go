@@ -35,7 +35,7 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 		Tasks:   facts.CurrentCounts(v, r),
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),
-		DetailedState: attention.JobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
+		Status: attention.JobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
 		ActiveRuns: facts.Active, WaitingRuns: facts.Waiting, Builds: s.buildsOf(v, r, facts).List,
 		LastResult: attention.LastResult(r), Health: attention.JobHealth(v, r, facts, problems),
 		Attention: callerOf(ctx).redactAttention(problems), Defaults: current.Edition(),
@@ -131,7 +131,7 @@ func (s *handlerDeps) apiTask(ctx context.Context, v *engine.View, r *record.Tas
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),
 		ReadyAt: record.OptionalTime(r.ReadyAt), EndedAt: record.OptionalTime(r.EndedAt), Sandbox: r.SandboxDir(),
 		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs), Artifacts: r.Artifacts(),
-		DetailedState: attention.InstanceStatus(v, v.Job(r.Job), r), Restarts: int(r.Restarts),
+		Status: attention.InstanceStatus(v, v.Job(r.Job), r), Restarts: int(r.Restarts),
 	}
 	if r.Run == "" {
 		n := int(r.Instance)

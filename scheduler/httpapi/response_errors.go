@@ -301,7 +301,7 @@ func commandProblem(e *taskexec.Error) *problem {
 
 // errNoRoute returns the error for a route that does not exist.
 func errNoRoute(u *url.URL) *problem {
-	return newProblem(http.StatusNotFound, "there is no route %s: see /openapi.json", u.Path)
+	return newProblem(http.StatusNotFound, "there is no route %s: see /openapi.json", u.Path).withKind("no-route")
 }
 
 // historyProblem converts an error from history to a problem.

@@ -81,10 +81,11 @@ func problemCause(ctx context.Context) *problem {
 	return nil
 }
 
-// setRoleHeaders sets the headers with this scheduler's role, the index of its state, and the leader.
+// setRoleHeaders sets the headers with this scheduler's role and version, the index of its state, and the leader.
 func (s *handlerDeps) setRoleHeaders(w *responseWriter) {
 	v, leader := s.Scheduler.View(), s.Scheduler.Leader()
 	w.setIndex(v)
+	w.Header().Set(api.HeaderVersion, s.Version)
 	w.Header().Set(api.HeaderRole, api.RoleStandby)
 	if s.Scheduler.Leads() {
 		w.Header().Set(api.HeaderRole, api.RoleLeader)

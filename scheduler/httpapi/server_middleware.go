@@ -16,7 +16,7 @@ import (
 // responseTimeout bounds a request that is not a stream, including its wait for the journal.
 const responseTimeout = 60 * time.Second
 
-// baseMiddleware wraps all requests: it sets the index header, rejects cross-origin writes, handles HEAD as GET,
+// baseMiddleware wraps all requests: it sets the common headers, rejects cross-origin writes, handles HEAD as GET,
 // records metrics, and recovers from panics.
 func (s *handlerDeps) baseMiddleware(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
@@ -78,7 +78,7 @@ func recordRoute(next http.Handler) http.Handler {
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) {
-	errNoRoute(r.URL).write(w)
+	errNoRoute(r.URL).withVersions(r).write(w)
 }
 
 // methodNotAllowed responds with 405 and the methods that the path supports.
@@ -97,6 +97,6 @@ func methodNotAllowed(router *mux.Router) http.HandlerFunc {
 		}
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
 		newProblem(http.StatusMethodNotAllowed, "%s is not allowed at %s: it has %s",
-			r.Method, r.URL.Path, strings.Join(allowed, ", ")).write(w)
+			r.Method, r.URL.Path, strings.Join(allowed, ", ")).withKind("no-route").withVersions(r).write(w)
 	}
 }

@@ -38,7 +38,7 @@ type Options struct {
 	// Policy is the same as core's. It defines which hosts may be contacted for a spec, and which signatures are
 	// required.
 	Policy admit.Policy
-	// Version is shown in the OpenAPI description.
+	// Version is shown in responses and in the OpenAPI description.
 	Version string
 	// History provides records that have left the live state; nil if there is no history.
 	History History

@@ -49,7 +49,12 @@ with DAG("faults", start_date=datetime(2025, 1, 1), schedule="@once"):
 """
 TASKS = {
     "crash": {"retries": 1},
-    "failure": {"retries": 1, "conn_id": "{{ 'as_uri' }}", "cpus": "{{ ti.try_number / 50 }}", "memory": "24MiB"},
+    "failure": {
+        "retries": 1,
+        "perigee_conn_id": "{{ 'as_uri' }}",
+        "cpus": "{{ ti.try_number / 50 }}",
+        "memory": "24MiB",
+    },
     "timeout": {"cancel_on_kill": False},
     "kill": {},
     "spot": {"retries": 1, "cancel_on_kill": False},
@@ -79,12 +84,12 @@ with dag("sql", default_args={"conn_id": "pg"}, params={"x": "it's", "y": None})
     run("named", perigee_conn_id="{{ 'other' }}", parameters={"x": double.expand(n=[1, 2])})
     run("refused", perigee_conn_id="pg")
 
-with dag("native", default_args={"conn_id": "other"}, render_template_as_native_obj=True):
+with dag("native", default_args={"perigee_conn_id": "other"}, render_template_as_native_obj=True):
     run("native", parameters={"x": "{{ dag_run.conf.get('x') }}", "y": "{{ [macros.uuid.UUID(int=1)] }}"})
 
-with dag("released", default_args={"perigee_conn_id": "pg"}):
-    PerigeeRunOperator.partial(task_id="explicit", job=JOBS["explicit"], conn_id="other").expand(env=[{}])
-    run("held", conn_id="perigee_default")
+with dag("overridden", default_args={"perigee_conn_id": "pg"}):
+    PerigeeRunOperator.partial(task_id="explicit", job=JOBS["explicit"], perigee_conn_id="other").expand(env=[{}])
+    run("held", perigee_conn_id="perigee_default")
 """
 gates, jobs = {name: Gate() for name in TASKS}, {}
 
@@ -216,7 +221,7 @@ class AirflowArgumentsTest(unittest.TestCase):
         self.assertIn("the connection pg has the type postgres", task_log("refused", 1))
         self.assertEqual(database_requests, [])
 
-    def test_connection_is_chosen_by_either_name(self):
+    def test_connection_is_chosen(self):
         for task, map_index in (("named", -1), ("explicit", 0), ("native", -1)):
             only_run(task, map_index)
             self.assertTrue(used_other_connection(task), task)

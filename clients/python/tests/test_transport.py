@@ -7,10 +7,11 @@ import ssl
 import subprocess
 import tempfile
 import unittest
+import urllib.error
 from pathlib import Path
 from unittest import mock
 
-from support import CA, DIR, PROBLEM, TOKEN, URLS, batch, client, problem, serve, spec, stay_silent, stdout
+from support import CA, DIR, PROBLEM, TOKEN, URLS, batch, client, get, problem, serve, spec, stay_silent, stdout
 
 import perigee
 from perigee import Client
@@ -201,6 +202,26 @@ class RetryTest(unittest.TestCase):
         self.assertGreater(len(requests), 1)
         (key,) = {request.headers["Idempotency-Key"] for request in requests}
         self.assertIn(key, str(caught.exception))
+
+    def test_unknown_field_names_both_versions(self):
+        version = get(URLS[0] + "/v1/scheduler")["version"]
+        both = f"(this client has version {perigee.__version__}, and the scheduler {version})"
+        unknown = {"job": "py/devel/none", "kind": "batch", "from_the_future": True}
+
+        def drop_version(request):
+            try:
+                request.relay()
+            except urllib.error.HTTPError as error:
+                request.respond(error.code, error.read(), PROBLEM)
+
+        without_header = Client(serve(self, drop_version)[0], token=TOKEN)
+        for c in (client, without_header):
+            with self.assertRaises(perigee.Problem) as caught:
+                c.deploy(unknown)
+            self.assertIn(both, str(caught.exception))
+        with self.assertRaises(perigee.Problem) as caught:
+            client.deploy({"job": "py/devel/none", "kind": "batch"})
+        self.assertNotIn("version", caught.exception.detail)
 
     def test_index_is_forgotten_after_a_restore(self):
         def handle(request):

@@ -5,9 +5,8 @@ from ._errors import DeployFailed, Error, InvalidSignature, Problem, RunFailed, 
 from ._events import Events
 from ._logs import LogLine
 from ._models import Deploy, DeployState, Event, EventData, Job, ProblemField, Rollout, Run, RunResources, RunState
+from ._version import __version__ as __version__
 from ._webhooks import verify_webhook
-
-__version__ = "0.2.0"
 
 __all__ = [
     "Client",

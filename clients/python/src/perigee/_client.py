@@ -114,9 +114,8 @@ class Client:
         request = Request(ops.START_DEPLOY, ops.job_path(spec.get("job", "")), {}, body, idempotency_key)
         status, deploy = self._transport.call_with_status(request, deadline)
         _warn(deploy.warnings)
-        # Older schedulers do not report whether a job is ready despite its failed deploy.
-        if deploy.failures or (deploy.failures is None and deploy.state == "failed"):
-            raise DeployFailed(deploy, "; ".join(deploy.failures or [deploy.reason]))
+        if deploy.failures:
+            raise DeployFailed(deploy, "; ".join(deploy.failures))
         has_begun = status == 201
         if not wait:
             return deploy
@@ -146,7 +145,7 @@ class Client:
                 return True
             if job.scaling:
                 return is_decided(job, job.scaling)
-            if job.tasks.failing and job.tasks.ready < wanted:  # older schedulers report no outcome
+            if job.tasks.failing and job.tasks.ready < wanted:  # a later deploy has removed the outcome
                 count = f"{job.tasks.failing} of {wanted} instances keep failing"
                 raise DeployFailed(deploy, f"{name} is scaled, but {count}: `perigee explain {name}` says why")
             return False

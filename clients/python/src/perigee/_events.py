@@ -48,8 +48,6 @@ class Events:
         try:
             if response.headers.get_content_type() != "text/event-stream":
                 raise Misconfigured(f"the response from {response.url} is not a stream of events")
-            if not self._follow and not self._backlog_end:
-                raise Error("this scheduler does not mark the end of past events: upgrade it, or pass follow=True")
             if not self.last_id:
                 self._read()  # a stream begins with its position, without which it could not be resumed
         except BaseException:

@@ -159,6 +159,12 @@ class ProblemField:
     message: str
     location: str = ""
     value: Any = None
+    unknown: bool = False
+
+
+@dataclass(frozen=True)
+class Scheduler:
+    version: str
 
 
 @dataclass(frozen=True)
@@ -190,7 +196,7 @@ class Scaling:
 class WrittenDeploy(Deploy):
     changed: bool = False
     warnings: list[str] = field(default_factory=list)
-    failures: Optional[list[str]] = None
+    failures: list[str] = field(default_factory=list)
     scaling: Optional[Scaling] = None
 
 

@@ -26,6 +26,7 @@ class Operation(Generic[T]):
 
 _JOB = "/v1/jobs/{team}/{stage}/{name}"
 
+GET_SCHEDULER = Operation("GET", "/v1/scheduler", m.Scheduler)
 GET_JOB = Operation("GET", _JOB, m.Job, ("min_index",))
 REMOVE_JOB = Operation("DELETE", _JOB, m.Written)
 START_DEPLOY = Operation("POST", _JOB + "/deploys", m.WrittenDeploy, body=m.DeployRequest)
@@ -48,6 +49,7 @@ IDEMPOTENCY_KEY = "Idempotency-Key"
 # Headers of responses.
 INDEX = "X-Perigee-Index"
 ROLE = "X-Perigee-Role"
+VERSION = "X-Perigee-Version"
 BACKLOG_END = "X-Perigee-Backlog-End"
 
 

@@ -11,7 +11,7 @@ import socket
 import time
 import uuid
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from http.client import HTTPResponse
 from typing import Callable, Generic, TypeVar
@@ -22,6 +22,7 @@ from ._codec import decode, encode
 from ._deadline import NEVER, Deadline
 from ._errors import Error, Misconfigured, Problem, RequestTimeout, Unavailable
 from ._http import CONNECTION_ERRORS, Limits, Scheduler, Trust, is_problem, normalize_url
+from ._version import __version__
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -32,6 +33,9 @@ log = logging.getLogger("perigee")
 _IDLE_TIMEOUT = 45.0
 # The time that an attempt leaves for each scheduler that has not been tried yet, in seconds.
 _RESERVE = 5.0
+
+# The limit of the request for a scheduler's version, which only improves an error.
+_VERSION_TIMEOUT = 2.0
 
 _RETRYABLE_STATUSES = (429, 502, 503, 504)
 
@@ -221,6 +225,9 @@ class Transport:
                 continue
             if not is_retryable:
                 self._current = i
+                if version := self._skewed_version(scheduler, response, problem, cutoff):
+                    detail = f"{problem.detail} (this client has version {__version__}, and the scheduler {version})"
+                    problem = Problem(problem.status, replace(details, detail=detail))
                 raise problem
             failure.add(scheduler.url, problem, _retry_after(response))
             if problem.type == "urn:perigee:behind" and response.headers.get(ops.ROLE) == "leader":
@@ -231,6 +238,22 @@ class Transport:
                 failure.retry_after = _retry_after(response)
                 break
         raise failure
+
+    def _skewed_version(self, scheduler: Scheduler, response: HTTPResponse, problem: Problem, cutoff: float) -> str:
+        """Returns the scheduler's version if the problem may be about a route or field that it does not know."""
+        lacks_route = problem.status in (404, 405) and problem.type in ("", "urn:perigee:no-route")
+        if version := response.headers.get(ops.VERSION):
+            return version if lacks_route or any(e.unknown for e in problem.errors) else ""
+        # A scheduler that sends no version marks no unknown fields either. It quotes no value for those.
+        if not lacks_route and not (problem.status == 422 and any(e.value is None for e in problem.errors)):
+            return ""
+        request = Request(ops.GET_SCHEDULER)
+        limits = Limits(_VERSION_TIMEOUT, min(cutoff, time.monotonic() + _VERSION_TIMEOUT))
+        try:
+            with scheduler.send("GET", self._target(request), self._headers(request, ""), None, limits) as status:
+                return parse(request, status.read()).version
+        except (*CONNECTION_ERRORS, Misconfigured):
+            return ""
 
     def _target(self, request: Request[T]) -> str:
         for name, value in request.path.items():

@@ -29,10 +29,6 @@ _DEFAULT_CONN_ID = "perigee_default"
 _CONN_TYPES = ("generic", "http", "https", "perigee", "")
 
 
-def _has_own_type(conn: Any) -> bool:
-    return (conn.conn_type or "").lower() in _CONN_TYPES
-
-
 def get_client(conn_id: str = _DEFAULT_CONN_ID) -> Client:
     """Returns a client for an Airflow connection.
 
@@ -42,7 +38,7 @@ def get_client(conn_id: str = _DEFAULT_CONN_ID) -> Client:
     A connection of another system's type, such as postgres, is refused, so that its password is not sent as a token.
     """
     conn = _get_connection(conn_id)
-    if not _has_own_type(conn):
+    if (conn.conn_type or "").lower() not in _CONN_TYPES:
         raise Error(
             f"the connection {conn_id} has the type {conn.conn_type}: "
             "set perigee_conn_id to a connection of the type generic that has the URLs of the schedulers"
@@ -76,8 +72,6 @@ class PerigeeRunOperator(BaseOperator):
         cpus, memory, disk, gpus: The resources of the run, up to the job's resources.max. Sizes are like "8GiB".
             Templated. Airflow's own argument resources does not apply to the run.
         perigee_conn_id: The Airflow connection, by default perigee_default: see get_client. Templated.
-        conn_id: The older name of perigee_conn_id. Other operators have it too, so a value from default_args is ignored
-            if its connection has another system's type.
         cancel_on_kill: Whether to cancel the run when the task gets SIGTERM. A worker that shuts down sends the same
             signal as a user who stops the task. The run is always cancelled at the task's execution_timeout, and the
             task then fails once the run has stopped.
@@ -92,7 +86,6 @@ class PerigeeRunOperator(BaseOperator):
         "disk",
         "gpus",
         "perigee_conn_id",
-        "conn_id",
     )
     template_fields_renderers = {"parameters": "json", "env": "json"}  # noqa: RUF012 - as BaseOperator declares it
 
@@ -107,18 +100,10 @@ class PerigeeRunOperator(BaseOperator):
         disk: str | None = None,
         gpus: int | str | None = None,
         perigee_conn_id: str | None = None,
-        conn_id: str | None = None,
         cancel_on_kill: bool = True,
         **kwargs: Any,
     ) -> None:
-        defaults = kwargs.get("default_args") or {}
         super().__init__(**kwargs)
-        self._inherits_conn_id = conn_id is not None and conn_id == defaults.get("conn_id")
-        has_own_conn_id = conn_id is not None and not self._inherits_conn_id
-        if has_own_conn_id and perigee_conn_id == defaults.get("perigee_conn_id"):
-            perigee_conn_id = None  # the task's own argument takes precedence over a default
-        if has_own_conn_id and perigee_conn_id not in (None, conn_id):
-            raise ValueError("conn_id is the older name of perigee_conn_id: pass only one of them")
         self.job = job
         self.parameters = parameters
         self.env = env
@@ -127,12 +112,11 @@ class PerigeeRunOperator(BaseOperator):
         self.disk = disk
         self.gpus = gpus
         self.perigee_conn_id = perigee_conn_id
-        self.conn_id = _DEFAULT_CONN_ID if conn_id is None else conn_id
         self.cancel_on_kill = cancel_on_kill
         self._execution: Execution | None = None
 
     def execute(self, context: Any) -> dict[str, str]:
-        ti, conn_id = context["ti"], self._choose_connection()
+        ti, conn_id = context["ti"], self.perigee_conn_id or _DEFAULT_CONN_ID
         current = Try(
             conn_id=conn_id,
             dag_id=ti.dag_id,
@@ -160,17 +144,6 @@ class PerigeeRunOperator(BaseOperator):
             for name, value in run.values.items():
                 ti.xcom_push(key=name, value=value)
         return run.values
-
-    def _choose_connection(self) -> str:
-        if self.perigee_conn_id:
-            return self.perigee_conn_id
-        if not self._inherits_conn_id or self.conn_id == _DEFAULT_CONN_ID:
-            return self.conn_id
-        if _has_own_type(_get_connection(self.conn_id)):
-            self.log.warning("Using the connection %s of default_args: name Perigee's as perigee_conn_id", self.conn_id)
-            return self.conn_id
-        self.log.info("Using the connection %s, since %s is for another system", _DEFAULT_CONN_ID, self.conn_id)
-        return _DEFAULT_CONN_ID
 
     def _size(self) -> dict[str, Any]:
         if self.resources:

@@ -1,0 +1,3 @@
+"""The version of this package, which is independent of Perigee's."""
+
+__version__ = "0.3.0"
