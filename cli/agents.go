@@ -16,22 +16,12 @@ import (
 )
 
 func agentNoun(a *app) *cobra.Command {
-	list := verb{
-		use: "list [HOST...]", short: "List agents", args: cobra.ArbitraryArgs,
-		long:    "Lists agents. Name a rack as rack=r1; any other attribute works in the same way.",
-		example: "  perigee agent list --where 'kernel != v6.1'\n  perigee agent list rack=r1 --watch",
-		flags:   []string{"where", "held", "watch", "timeout"},
-	}.of(selectAgentsCommand(a, false))
 	show := verb{use: "show HOST", short: "Show an agent with its tasks", args: cobra.ExactArgs(1)}
 	return noun("agent", "List, show and drain agents",
-		append(maintenanceCommands(a), list, show.of(selectAgentsCommand(a, true)))...)
+		append(maintenanceCommands(a), agentListCommand(a), show.of(selectAgentsCommand(a, true)))...)
 }
 
-func agentsCommand(a *app) *cobra.Command {
-	c := selectAgentsCommand(a, true)
-	c.AddCommand(maintenanceCommands(a)...)
-	return c
-}
+func agentListCommand(a *app) *cobra.Command { return selectAgentsCommand(a, false) }
 
 func maintenanceCommands(a *app) []*cobra.Command {
 	return []*cobra.Command{
@@ -45,10 +35,9 @@ func selectAgentsCommand(a *app, details bool) *cobra.Command {
 	var watching bool
 	var timeout time.Duration
 	c := &cobra.Command{
-		Use: "agents [HOST...]", Aliases: []string{"nodes"}, Short: "List agents, or show one with its tasks",
-		Args: cobra.ArbitraryArgs,
-		Long: `Lists agents, or shows one with its tasks. Name a rack as rack=r1; any other attribute
-works in the same way. --watch waits until the drained agents are empty.`,
+		Use: "list [HOST...]", Short: "List agents", Args: cobra.ArbitraryArgs,
+		Long:              "Lists agents. Name a rack as rack=r1; any other attribute works in the same way.",
+		Example:           "  perigee agent list --where 'kernel != v6.1'\n  perigee agent list rack=r1 --watch",
 		ValidArgsFunction: completeAgents(a),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			f.names, err = agentNames(args)

@@ -17,19 +17,20 @@ import (
 )
 
 func auditNoun(a *app) *cobra.Command {
-	c := auditCommand(a)
-	c.AddCommand(renamed("list", auditCommand(a)), rejectedCommand(a))
+	list := auditListCommand(a)
+	c := noun("audit", list.Short, list, rejectedCommand(a))
+	c.Example = "  perigee audit list --since 24h\n  perigee audit refused"
 	return c
 }
 
-func auditCommand(a *app) *cobra.Command {
+func auditListCommand(a *app) *cobra.Command {
 	p := new(historyFlags)
 	c := &cobra.Command{
-		Use: "audit", Short: "Show who changed what",
+		Use: "list", Short: "Show who changed what",
 		Long: `Lists changes, newest first: who made them, when, from which address, with which token
 and Idempotency-Key, and what changed.`,
 		Example: "  perigee audit list --job 'payments/prod/*' --since 24h\n" +
-			"  perigee audit list --token-id 435namd367 -o json\n  perigee audit refused",
+			"  perigee audit list --token-id 435namd367 -o json",
 	}
 	c.Flags().StringVar(&p.f.Actor, "by", "", "only by this user (the full name)")
 	c.Flags().StringVar(&p.f.Token, "token-id", "", "only with the token that has this ID")

@@ -20,7 +20,7 @@ func testDeploy_NeverFits(t *testing.T) {
 		return strings.Contains(w.must("explain", job), "cpus")
 	})
 	require.Contains(t, w.must("status", job), "needs 1000.01 with its executor")
-	require.Contains(t, w.must("jobs", "--team", "shop"), "does not fit on the only agent")
+	require.Contains(t, w.must("job", "list", "--team", "shop"), "does not fit on the only agent")
 
 	job = "shop/test/elsewhere"
 	r = w.run("deploy", "--detach", w.jobFile("elsewhere", service+`constraints: ["rack in (nowhere)"]`))
@@ -46,6 +46,6 @@ func testDeploy_InvalidJobFile(t *testing.T) {
 	require.Equal(t, 3, r.code)
 	require.Contains(t, r.stderr, "schedule.cron")
 	require.Contains(t, r.stderr, `did you mean "Europe/Berlin"`)
-	require.Contains(t, w.must("jobs", "--team", "shop"), "No matching jobs")
+	require.Contains(t, w.must("job", "list", "--team", "shop"), "No matching jobs")
 	require.Contains(t, w.must("validate", w.jobFile("web", service)), "is valid")
 }

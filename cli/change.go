@@ -37,10 +37,10 @@ func checkJob(job string) error {
 	return usageErrorf("%w", err)
 }
 
-func removeCommand(a *app) *cobra.Command {
+func jobRemoveCommand(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
-		Use: "remove JOB", Aliases: []string{"delete", "rm"}, Short: "Stop a job's tasks and delete the job",
+		Use: "remove JOB", Short: "Stop a job's tasks and delete the job",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -6,11 +6,11 @@
 // restore, doctor and dev. They are in the files named *_linux.go: on other systems, the program is only a client, and
 // elsewhere.go replaces them with stubs that return an error.
 //
-// tree.go arranges the commands as verbs and nouns, and oldspellings.go keeps those of earlier releases working.
+// tree.go arranges the commands as verbs and nouns, and habits.go adds those of other programs.
 //
-// A command is a function in the file of its name, such as jobsCommand in jobs.go. withClient and withJob (connect.go)
-// give it a client for the scheduler. The output type prints the response: show as JSON or as text, list as JSON or as
-// a table, and printResult after a write.
+// A command is a function in the file of its name, such as scaleCommand in scale.go. withClient and withJob
+// (connect.go) give it a client for the scheduler. The output type prints the response: show as JSON or as text, list
+// as JSON or as a table, and printResult after a write.
 package cli
 
 import (
@@ -51,7 +51,6 @@ func Run(ctx context.Context, args []string, s Streams, extra ...*cobra.Command)
 	a := &app{output: newOutput(s), In: s.In, Environ: s.Environ}
 	a.apiURL = a.selectedURL
 	root := a.root(extra)
-	preferJobFile(root, args)
 	root.SetArgs(args)
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !a.started {

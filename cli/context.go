@@ -18,7 +18,6 @@ func contextCommand(a *app) *cobra.Command {
 		Use: "context", Short: "Switch between the clusters that you signed in to",
 		Long: `A context is a cluster's URL and CA with your credentials. "perigee login URL" creates one.
 Commands use the context of --context or PERIGEE_CONTEXT, or else the current one.`,
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(contextListCommand(a), contextShowCommand(a), contextUseCommand(a), contextAddURLCommand(a),
 		contextRemoveCommand(a))

@@ -14,27 +14,27 @@ import (
 
 func deadLetterNoun(a *app) *cobra.Command {
 	return noun("dead-letter", "List and remove events that could not be delivered",
-		verb{use: "list WEBHOOK", short: "List events that could not be delivered",
-			args: cobra.ExactArgs(1)}.of(deadLettersCommand(a)),
-		verb{use: "remove WEBHOOK [EVENT...]", short: "Delete some or all dead letters", args: cobra.MinimumNArgs(1),
-			flags: []string{"yes"}, preset: map[string]string{"drop": "true"}}.of(deadLettersCommand(a)))
+		deadLetterListCommand(a), deadLetterRemoveCommand(a))
 }
 
-func deadLettersCommand(a *app) *cobra.Command {
-	var drop, yes bool
+func deadLetterRemoveCommand(a *app) *cobra.Command {
+	var yes bool
 	c := &cobra.Command{
-		Use: "dead-letters WEBHOOK [EVENT...]", Short: "List events that could not be delivered, or drop them",
-		Args: cobra.MinimumNArgs(1),
-		Example: "  perigee webhook dead-letter list 6f1c-00000a\n" +
-			"  perigee webhook dead-letter remove 6f1c-00000a 6f1c-1042-0",
+		Use: "remove WEBHOOK [EVENT...]", Short: "Delete some or all dead letters", Args: cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeWebhooks(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if drop {
-				return dropDeadLetters(cmd.Context(), a, c, args[0], args[1:], yes)
-			}
-			if len(args) > 1 {
-				return usageErrorf("EVENT needs --drop; without it, all dead letters are listed")
-			}
+			return dropDeadLetters(cmd.Context(), a, c, args[0], args[1:], yes)
+		}),
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation before deleting all")
+	return c
+}
+
+func deadLetterListCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "list WEBHOOK", Short: "List events that could not be delivered", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: completeWebhooks(a),
+		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			letters, err := allPages(func(cursor string) (*api.Page[api.DeadLetter], error) {
 				return c.DeadLetters(cmd.Context(), args[0], 0, cursor)
 			})
@@ -55,9 +55,6 @@ func deadLettersCommand(a *app) *cobra.Command {
 				})
 		}),
 	}
-	c.Flags().BoolVar(&drop, "drop", false, "delete the dead letters of these events, or all")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation before deleting all")
-	return c
 }
 
 func dropDeadLetters(ctx context.Context, a *app, c *client.Client, id string, events []string, yes bool) error {

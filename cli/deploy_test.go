@@ -117,8 +117,8 @@ func TestDeploy_PausedOnFailure(t *testing.T) {
 		"GET /v1/deploy-groups/g-1":              group,
 	})
 	for _, args := range [][]string{
-		{"deploy", file(t, oneJob), "--stage", "devel"}, {"deploys", "web/devel/hello", "4", "--watch"},
-		{"groups", "g-1", "--watch"},
+		{"deploy", file(t, oneJob), "--stage", "devel"}, {"deploy", "show", "web/devel/hello", "4", "--watch"},
+		{"deploy-group", "show", "g-1", "--watch"},
 	} {
 		code, out, errs := r.run(args...)
 		require.Equal(t, 14, code, "%v: %s%s", args, out, errs)
@@ -240,15 +240,15 @@ func TestDeploy_Rejected(t *testing.T) {
 			"`perigee deploy show web/devel/hello 4 --watch` follows it, --replace ends it"},
 		{[]string{"rollback", "web/devel/hello", "--to", "0"}, codeUsage, "--to 0"},
 		{[]string{"rollback", "web/devel/hello"}, codeNotFound, "no /v1"},
-		{[]string{"deploys", "web/devel/hello", "x"}, codeUsage, "not a deploy number"},
+		{[]string{"deploy", "show", "web/devel/hello", "x"}, codeUsage, "not a deploy number"},
 		{[]string{"promote", "web/devel/hello", "0"}, codeUsage, "not a deploy number"},
 		{[]string{"restart", "web/devel/hello"}, codeUsage, "instances"},
 		{[]string{"cancel", "web/devel/hello/0"}, codeUsage, "perigee kill"},
 		{[]string{"scale", "web/devel/hello", "3", "--for", "-1h"}, codeUsage, "more than 0"},
 		{[]string{"skip-health", "web/devel/hello"}, codeUsage, "for"},
 		{[]string{"pause", "web/devel/hello", "--deploy", "--for", "1h"}, codeUsage, "for"},
-		{[]string{"endpoints", "web/devel/hello", "--exec", "true"}, codeUsage, "--file"},
-		{[]string{"endpoints", "web/devel/hello", "--file", "x"}, codeUsage, "haproxy-servers"},
+		{[]string{"endpoint", "list", "web/devel/hello", "--exec", "true"}, codeUsage, "--file"},
+		{[]string{"endpoint", "list", "web/devel/hello", "--file", "x"}, codeUsage, "haproxy-servers"},
 	} {
 		code, _, errs := r.run(c.args...)
 		require.Equal(t, c.code, code, "%v: %s", c.args, errs)
@@ -348,14 +348,14 @@ func TestDeploys_Lists(t *testing.T) {
 		"GET " + helloPath + "/deploys":   api.Page[api.Deploy]{Items: []api.Deploy{*d}},
 		"GET " + helloPath + "/deploys/4": largeDeploy(3, 1, 0, 1),
 	})
-	_, out, _ := r.run("deploys", "web/devel/hello")
+	_, out, _ := r.run("deploy", "list", "web/devel/hello")
 	require.Contains(t, out, "4       rolled back  rollback to 2  jenkins")
 	require.Contains(t, out, "build 41 of main; instance 1 failed")
 	require.NotContains(t, out, "https://ci/41")
-	_, out, _ = r.run("deploys", "web/devel/hello", "--wide")
+	_, out, _ = r.run("deploy", "list", "web/devel/hello", "--wide")
 	require.Contains(t, out, "abababababab")
 	require.Contains(t, out, "build=https://ci/41")
-	_, out, _ = r.run("deploys", "web/devel/hello", "4")
+	_, out, _ = r.run("deploy", "show", "web/devel/hello", "4")
 	require.Regexp(t, `(?m)^0 +failing +t0 +9`, out)
 	_, out, _ = r.run("__complete", "promote", "web/devel/hello", "")
 	require.Contains(t, out, "4\trollback to 2, was rolled back, build 41 of main\n")

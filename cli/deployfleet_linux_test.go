@@ -137,7 +137,7 @@ func TestIndependent_KeepsNewerChanges(t *testing.T) {
 		build := []string{"deploy", "--independent", "--replace", "--idempotency-key", "build-1", dir}
 		end := w.launch(t.Context(), build...)
 		w.awaitSecondDeploy("shop/test/w00")
-		w.must("remove", "--yes", "shop/test/w09")
+		w.must("job", "remove", "--yes", "shop/test/w09")
 		for _, name := range []string{"w10", "w11"} {
 			w.must("deploy", "--detach", w.jobFile(name, fleetWorker+fixedVersion))
 		}
@@ -203,7 +203,7 @@ func TestDeploy_RetryNamesWhatRunsNow(t *testing.T) {
 			w.must("rollback", "--yes", job)
 			expectRetries(13, job+" now has another spec, from deploy 3")
 			require.Len(t, put(), 1)
-			w.must("remove", "--yes", job)
+			w.must("job", "remove", "--yes", job)
 			expectRetries(13, job+" has been removed")
 			w.must("deploy", old)
 			w.must("deploy", w.jobFile(name, fleetBatch+fixedVersion))

@@ -18,29 +18,31 @@ import (
 )
 
 func deployGroupNoun(a *app) *cobra.Command {
-	c := noun("deploy-group", "List and show deploys of several jobs",
-		verb{use: "list", short: "List deploy groups, newest first", args: cobra.NoArgs,
-			flags: []string{"limit"}}.of(groupsCommand(a)),
-		verb{use: "show GROUP", short: "Show or watch a deploy group", args: cobra.ExactArgs(1),
-			flags: []string{"watch", "timeout"}}.of(groupsCommand(a)))
+	c := noun("deploy-group", "List and show deploys of several jobs", groupListCommand(a), groupShowCommand(a))
 	c.Long = "Deploying a file with several jobs creates a deploy group. For a group of runs, such as\n" +
 		"a build, use `perigee run list JOB --group GROUP`."
 	return c
 }
 
-func groupsCommand(a *app) *cobra.Command {
+func groupListCommand(a *app) *cobra.Command {
 	var limit int
+	c := &cobra.Command{
+		Use: "list", Short: "List deploy groups, newest first", Args: cobra.NoArgs,
+		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			return listGroups(cmd.Context(), a.output, c, limit)
+		}),
+	}
+	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
+	return c
+}
+
+func groupShowCommand(a *app) *cobra.Command {
 	var watching bool
 	var timeout time.Duration
 	c := &cobra.Command{
-		Use: "groups [GROUP]", Short: "List deploy groups, or show one", Args: cobra.MaximumNArgs(1),
-		Long: `Lists deploy groups, newest first, or shows one. Deploying a file with several jobs creates
-a group. --watch follows it until it ends, with the exit status of ` + "`perigee deploy`.",
+		Use: "show GROUP", Short: "Show or watch a deploy group", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: completeFirst(a, groupNames),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if len(args) == 0 {
-				return listGroups(cmd.Context(), a.output, c, limit)
-			}
 			g, err := c.Group(cmd.Context(), args[0])
 			if isNotFound(err) {
 				return fmt.Errorf("%w\nFor a group of runs, use `perigee run list JOB --group %s`", err,
@@ -60,7 +62,6 @@ a group. --watch follows it until it ends, with the exit status of ` + "`perigee
 			})
 		}),
 	}
-	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
 	c.Flags().BoolVarP(&watching, "watch", "w", false, "follow the group until it ends")
 	durationVar(c, &timeout, "timeout", 0, "stop watching after this time")
 	return c

@@ -17,31 +17,39 @@ import (
 
 func deployNoun(a *app) *cobra.Command {
 	c := alsoVerb(deployCommand(a))
-	c.AddCommand(deployShowCommand(a), verb{
-		use: "list JOB", short: "List a job's deploys, newest first", args: cobra.ExactArgs(1),
-		flags: []string{"limit", "wide"},
-	}.of(deploysCommand(a)))
+	c.AddCommand(deployShowCommand(a), deployListCommand(a))
 	return c
 }
 
 func deployShowCommand(a *app) *cobra.Command {
-	general := deploysCommand(a)
-	c := verb{
-		use: "show JOB [NUMBER]", short: "Show or watch a deploy, by default the latest", args: cobra.RangeArgs(1, 2),
-		long: "Shows a deploy with its instances, by default the latest. --watch follows it until it ends,\n" +
+	var watching bool
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use: "show JOB [NUMBER]", Short: "Show or watch a deploy, by default the latest", Args: cobra.RangeArgs(1, 2),
+		Long: "Shows a deploy with its instances, by default the latest. --watch follows it until it ends,\n" +
 			"with the exit status of `perigee deploy`.",
-		example: "  perigee deploy show web/prod/checkout 12 --watch", flags: []string{"watch", "timeout"},
-	}.of(general)
-	c.RunE = a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) == 1 {
-			number, err := latestDeployNumber(cmd.Context(), c, args[0])
+		Example:           "  perigee deploy show web/prod/checkout 12 --watch",
+		ValidArgsFunction: completeDeploys(a),
+		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			number, err := deployNumber(args[1:])
+			if err == nil && number == 0 {
+				number, err = latestDeployNumber(cmd.Context(), c, args[0])
+			}
 			if err != nil {
 				return err
 			}
-			args = []string{args[0], fmt.Sprint(number)}
-		}
-		return general.RunE(cmd, args)
-	})
+			if watching {
+				return watchDeploy(cmd.Context(), a.output, c, args[0], number, timeout)
+			}
+			d, err := c.Deploy(cmd.Context(), args[0], number)
+			if err != nil {
+				return err
+			}
+			return a.show(d, func() { printDeploy(a.output, d, deployFailureLog(cmd.Context(), c, d)) })
+		}),
+	}
+	c.Flags().BoolVarP(&watching, "watch", "w", false, "follow the deploy until it ends")
+	durationVar(c, &timeout, "timeout", 0, "stop watching after this time")
 	return c
 }
 
@@ -56,29 +64,12 @@ func latestDeployNumber(ctx context.Context, c *client.Client, job string) (uint
 	return page.Items[0].Number, nil
 }
 
-func deploysCommand(a *app) *cobra.Command {
+func deployListCommand(a *app) *cobra.Command {
 	var limit int
-	var watching bool
-	var timeout time.Duration
 	c := &cobra.Command{
-		Use: "deploys JOB [NUMBER]", Short: "List a job's deploys, or show or watch one", Args: cobra.RangeArgs(1, 2),
-		Long: `Lists a job's deploys, newest first, or shows one with its instances. --watch follows a
-deploy, by default the latest, until it ends, with the exit status of ` + "`perigee deploy`.",
-		ValidArgsFunction: completeDeploys(a),
+		Use: "list JOB", Short: "List a job's deploys, newest first", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			number, err := deployNumber(args[1:])
-			switch {
-			case err != nil:
-				return err
-			case watching:
-				return watchDeploy(cmd.Context(), a.output, c, args[0], number, timeout)
-			case number != 0:
-				d, err := c.Deploy(cmd.Context(), args[0], number)
-				if err != nil {
-					return err
-				}
-				return a.show(d, func() { printDeploy(a.output, d, deployFailureLog(cmd.Context(), c, d)) })
-			}
 			deploys, err := fetchNewest(limit, func(limit int, cursor string) (*api.Page[api.Deploy], error) {
 				return c.Deploys(cmd.Context(), args[0], limit, cursor)
 			})
@@ -90,8 +81,6 @@ deploy, by default the latest, until it ends, with the exit status of ` + "`peri
 	}
 	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
 	c.Flags().BoolVar(&a.wide, "wide", false, "also list specs, links and reasons")
-	c.Flags().BoolVarP(&watching, "watch", "w", false, "follow the deploy until it ends")
-	durationVar(c, &timeout, "timeout", 0, "stop watching after this time")
 	return c
 }
 
@@ -128,12 +117,6 @@ func deployNumber(args []string) (uint32, error) {
 func watchDeploy(
 	ctx context.Context, o *output, c *client.Client, job string, number uint32, timeout time.Duration,
 ) error {
-	if number == 0 {
-		var err error
-		if number, err = latestDeployNumber(ctx, c, job); err != nil {
-			return err
-		}
-	}
 	ctx, cancel := withOptionalTimeout(ctx, timeout)
 	defer cancel()
 	d, err := c.Deploy(ctx, job, number)

@@ -27,7 +27,7 @@ var (
 )
 
 // TestDocumentedCommands checks that every command in the manual exists, accepts the flags and arguments shown with
-// it, and is no old spelling. The table of those in the reference leaves out the word perigee.
+// it, and is not hidden.
 func TestDocumentedCommands(t *testing.T) {
 	t.Parallel()
 	pages := docs.Pages()
@@ -62,17 +62,9 @@ func TestHelp_ShowsValidCommands(t *testing.T) {
 	}
 }
 
-func TestDocumentedCommands_RejectOldSpellings(t *testing.T) {
-	t.Parallel()
-	for _, pair := range oldSpellings {
-		require.ErrorIs(t, checkCommandLine(pair[0]), errOldSpelling, pair[0])
-		require.NoError(t, checkCommandLine(pair[1]), pair[1])
-	}
-}
-
 var (
-	errOldSpelling = errors.New("this is an old spelling: see " + commandReference + "#old-spellings")
-	oldRerunFlags  = regexp.MustCompile(`^workflow rerun .*(--from ([a-z]|TASK)|--since (\d{4}-|DATE))`)
+	errHidden = errors.New("help does not show this command or flag")
+	errNoVerb = errors.New("the noun has no such verb")
 )
 
 // checkCommandLine checks a complete command line, without the word perigee.
@@ -82,7 +74,7 @@ func checkCommandLine(line string) error {
 		return err
 	}
 	if isOnlyNoun(c) {
-		return errOldSpelling
+		return errNoVerb
 	}
 	return errors.Join(c.ParseFlags(rest), c.ValidateArgs(c.Flags().Args()))
 }
@@ -91,7 +83,7 @@ func checkCommandLine(line string) error {
 func checkMention(line string) error {
 	c, rest, err := findCurrent(line)
 	if err == nil && isOnlyNoun(c) && len(rest) > 0 && rest[0] != "--help" {
-		return errOldSpelling
+		return errNoVerb
 	}
 	return err
 }
@@ -113,11 +105,11 @@ func findCurrent(line string) (*cobra.Command, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	old := c.Hidden || oldRerunFlags.MatchString(line)
-	c.VisitParents(func(parent *cobra.Command) { old = old || parent.Hidden })
-	c.Flags().VisitAll(func(f *pflag.Flag) { old = old || f.Hidden && slices.Contains(rest, "--"+f.Name) })
-	if old {
-		return nil, nil, errOldSpelling
+	isHidden := c.Hidden
+	c.VisitParents(func(parent *cobra.Command) { isHidden = isHidden || parent.Hidden })
+	c.Flags().VisitAll(func(f *pflag.Flag) { isHidden = isHidden || f.Hidden && slices.Contains(rest, "--"+f.Name) })
+	if isHidden {
+		return nil, nil, errHidden
 	}
 	return c, rest, nil
 }

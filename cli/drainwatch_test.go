@@ -51,7 +51,7 @@ func TestHolds_BadInput(t *testing.T) {
 		"drain 10.0.0.1 --detach --timeout 1h": "--detach",
 	} {
 		r := newFakeAPI(t, nil)
-		code, _, errs := r.run(append([]string{"agents"}, strings.Fields(command)...)...)
+		code, _, errs := r.run(append([]string{"agent"}, strings.Fields(command)...)...)
 		require.Equal(t, codeUsage, code, "%s: %s", command, errs)
 		require.Contains(t, errs, want, command)
 		require.Empty(t, r.requests, command)
@@ -64,7 +64,7 @@ func TestHolds_Lists(t *testing.T) {
 	t.Parallel()
 	hosts := strings.Split("a b c d e f g h i j k", " ")
 	r := newFakeAPI(t, map[string]any{"POST /v1/agents/freeze": api.AgentsChanged{Hosts: hosts, Changed: true}})
-	code, out, errs := r.run("agents", "freeze", "a,b, c", "rack=r1", "--reason", "odd errors")
+	code, out, errs := r.run("agent", "freeze", "a,b, c", "rack=r1", "--reason", "odd errors")
 	require.Zero(t, code, errs)
 	require.Contains(t, r.lastWrite(), `{"agents":["a","b","c","rack=r1"],"reason":"odd errors"}`)
 	require.Equal(t, "11 agents are frozen.\nThe same applies to agents that join rack=r1 later.\n", out)
@@ -114,7 +114,7 @@ func TestAgents_Choose(t *testing.T) {
 		}
 		require.Equal(t, want, strings.Join(hosts, " "), command)
 	}
-	_, out, errs := r.run("agents")
+	_, out, errs := r.run("agent", "list")
 	require.Regexp(t, `(?m)^10\.0\.0\.0 .* 2 tasks left; no new tasks: drained by ann: new switch$`, out)
 	require.Regexp(t, `(?m)^10\.0\.0\.1 .* empty for 3d; no new tasks: drained by ann: new switch$`, out)
 	require.Equal(t, "Drained agents: 1 empty, 1 with 2 tasks left\n", errs)
@@ -139,7 +139,7 @@ func TestAgents_WatchEmptyOnes(t *testing.T) {
 	r := newFakeAPI(t, map[string]any{
 		"GET /v1/agents": api.Page[api.Agent]{Items: drainingAgents(0, 0)}, "GET /v1/events": []*api.Deploy{},
 	})
-	code, _, errs := r.run("agents", "rack=r1", "--watch")
+	code, _, errs := r.run("agent", "list", "rack=r1", "--watch")
 	require.Zero(t, code, errs)
 	require.Equal(t, 2, strings.Count(errs, " is empty and can be switched off\n"))
 }
@@ -217,7 +217,7 @@ func TestDrainWatch_OutlivesTheScheduler(t *testing.T) {
 	agents := api.Page[api.Agent]{Items: drainingAgents(1)}
 	r := newFakeAPI(t, map[string]any{"GET /v1/events": []*api.Deploy{}, "GET /v1/agents": agents})
 	p := openPTY(t)
-	code := p.run(r, "agents", "--watch")
+	code := p.run(r, "agent", "list", "--watch")
 	p.await("1 task left")
 	respond := func(p *api.Problem) {
 		r.mu.Lock()

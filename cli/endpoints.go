@@ -25,13 +25,13 @@ type endpointFlags struct {
 }
 
 func endpointNoun(a *app) *cobra.Command {
-	return noun("endpoint", "List the addresses of ready instances", renamed("list JOB...", endpointsCommand(a)))
+	return noun("endpoint", "List the addresses of ready instances", endpointListCommand(a))
 }
 
-func endpointsCommand(a *app) *cobra.Command {
+func endpointListCommand(a *app) *cobra.Command {
 	var f endpointFlags
 	c := &cobra.Command{
-		Use: "endpoints JOB...", Short: "List ready instances, or keep a file with them up to date",
+		Use: "list JOB...", Short: "List ready instances, or keep a file with them up to date",
 		Args: cobra.ArbitraryArgs,
 		Long: `Lists the instances of services that are ready, with their hosts and ports. A job may be
 a pattern such as 'web/prod/*', and --label chooses services by label. --watch also prints

@@ -47,7 +47,7 @@ func TestEndpoints_BadInput(t *testing.T) {
 		"web/prod/* --watch --file /tmp/x -t no": "neither a file nor a built-in template",
 	} {
 		var out, errs strings.Builder
-		code := Run(t.Context(), append([]string{"endpoints", "--api", "http://" + testport.Closed(t)},
+		code := Run(t.Context(), append([]string{"endpoint", "list", "--api", "http://" + testport.Closed(t)},
 			strings.Fields(args)...), Streams{Out: &out, Err: &errs})
 		require.NotZero(t, code, args)
 		require.Contains(t, errs.String(), wantText, args)
@@ -69,7 +69,7 @@ func TestEndpoints_Port(t *testing.T) {
 	t.Cleanup(server.Close)
 	run := func(args ...string) (string, string) {
 		var out, errs strings.Builder
-		require.Zero(t, Run(t.Context(), append([]string{"endpoints", "web/prod/*", "--api", server.URL}, args...),
+		require.Zero(t, Run(t.Context(), append([]string{"endpoint", "list", "web/prod/*", "--api", server.URL}, args...),
 			Streams{Out: &out, Err: &errs}), &errs)
 		return out.String(), errs.String()
 	}

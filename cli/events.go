@@ -24,17 +24,16 @@ import (
 func shortType(e *api.Event) string { return strings.TrimPrefix(e.Type, api.EventPrefix) }
 
 func eventNoun(a *app) *cobra.Command {
-	return noun("event", "List, follow and show events", renamed("list [JOB]", eventsCommand(a)),
-		renamed("show ID", pastEventCommand(a)))
+	return noun("event", "List, follow and show events", eventListCommand(a), pastEventCommand(a))
 }
 
-func eventsCommand(a *app) *cobra.Command {
+func eventListCommand(a *app) *cobra.Command {
 	var f client.EventFilter
 	var follow bool
 	var last int
 	var since string
 	c := &cobra.Command{
-		Use: "events [JOB]", Short: "Show past events, or follow new ones", Args: cobra.MaximumNArgs(1),
+		Use: "list [JOB]", Short: "Show past events, or follow new ones", Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeJobs(a),
 		Example:           "  perigee event list -f --job 'web/devel/*'\n  perigee event list --type 'task.*' -n 20",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -87,7 +87,7 @@ func TestEvents_FollowsAcrossGaps(t *testing.T) {
 	defer cancel()
 	errs := new(bytes.Buffer)
 	out := &matchWriter{want: `"i1-6-0"`, then: cancel}
-	Run(ctx, []string{"events", "-f", "-o", "json", "--type", "job.resumd", "--api", newLossyServer(t).URL},
+	Run(ctx, []string{"event", "list", "-f", "-o", "json", "--type", "job.resumd", "--api", newLossyServer(t).URL},
 		Streams{Out: out, Err: errs})
 	var ids []string
 	for line := range strings.Lines(out.String()) {
@@ -108,7 +108,7 @@ func TestEvents_StopsOnWriteError(t *testing.T) {
 	require.NoError(t, read.Close())
 	var errs bytes.Buffer
 	require.Equal(t, codeFailed,
-		Run(t.Context(), []string{"events", "-f", "--api", newLossyServer(t).URL}, Streams{Out: out, Err: &errs}))
+		Run(t.Context(), []string{"event", "list", "-f", "--api", newLossyServer(t).URL}, Streams{Out: out, Err: &errs}))
 	require.Contains(t, errs.String(), "error: io: read/write on closed pipe")
 }
 

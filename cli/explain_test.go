@@ -99,7 +99,7 @@ func TestAgents_WhyNoNewTasks(t *testing.T) {
 			Items: []api.Agent{{ID: "a-1", Host: "host-1", Barred: "drained"}, {ID: "a-2", Host: "host-2"}},
 		},
 	}
-	code, out, errs := newFakeAPI(t, responses).run("agents")
+	code, out, errs := newFakeAPI(t, responses).run("agent", "list")
 	require.Zero(t, code, errs)
 	require.Regexp(t, `host-1 .* a-1 +no new tasks: drained\n`, out)
 	require.Regexp(t, `host-2 .* a-2 +-\n`, out)

@@ -7,7 +7,7 @@ import (
 )
 
 // foreignCommands maps commands of other schedulers that have no single equivalent here to advice on what to type.
-// Those with an equivalent are aliases of it.
+// Those with an equivalent are aliases of it, or in foreignAliases.
 var foreignCommands = map[string]string{
 	"stop": "`perigee pause JOB` stops a job and keeps its definition, `perigee kill TASK` ends one task, " +
 		"`perigee cancel JOB/RUN` a run, " +
@@ -49,4 +49,18 @@ func foreignCommandStubs() []*cobra.Command {
 		})
 	}
 	return all
+}
+
+// foreignAliases returns hidden commands that other programs have at the top level, and Perigee below a noun.
+func foreignAliases(a *app) []*cobra.Command {
+	alias := func(c *cobra.Command, name string, others ...string) *cobra.Command {
+		c.Use, c.Aliases, c.Hidden = name+strings.TrimPrefix(c.Use, c.Name()), others, true
+		return c
+	}
+	return []*cobra.Command{
+		alias(jobListCommand(a), "ls", "list"),
+		alias(jobRemoveCommand(a), "rm", "delete"),
+		alias(taskListCommand(a), "ps"),
+		alias(agentListCommand(a), "nodes"),
+	}
 }

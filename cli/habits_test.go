@@ -69,7 +69,7 @@ func TestForeignCommands(t *testing.T) {
 		require.Zero(t, code, "%s: %s", c.typed, errs)
 		require.Contains(t, out, c.shown, c.typed)
 	}
-	_, out, _ := r.run("jobs", "web/prod/sum")
+	_, out, _ := r.run("job", "list", "web/prod/sum")
 	require.NotContains(t, out, "shop", "one job was requested")
 
 	for _, verb := range []string{"apply", "delete", "rm"} {
@@ -126,8 +126,8 @@ func TestOutput_YAMLMatchesJSON(t *testing.T) {
 	jobs := []api.Job{{Job: "web/prod/shop", Kind: api.KindService, Revision: 1 << 60, PauseReason: "yes"},
 		{Job: "web/prod/sum", PauseReason: "\x1b[2J a: \u202e'b' 👩\n- c\n", State: "007"}}
 	r := newFakeAPI(t, map[string]any{"GET /v1/jobs": api.Page[api.Job]{Items: jobs}})
-	_, asJSON, _ := r.run("jobs", "-o", "json")
-	code, asYAML, errs := r.run("jobs", "-o", "yaml")
+	_, asJSON, _ := r.run("job", "list", "-o", "json")
+	code, asYAML, errs := r.run("job", "list", "-o", "yaml")
 	require.Zero(t, code, errs)
 	require.Contains(t, asYAML, "- job: web/prod/shop\n  kind: service\n")
 	require.NotContains(t, asYAML, "\x1b")

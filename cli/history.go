@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +16,7 @@ import (
 
 func historyCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use: "history", Short: "Search finished tasks, runs and deploys, and past events", Args: cobra.NoArgs,
+		Use: "history", Short: "Search finished tasks, runs and deploys, and past events",
 		Long: `Lists finished tasks, runs and deploys, and past events, newest first, even long after they
 have left the live state.
 
@@ -27,6 +26,9 @@ was active at some time between them.`,
 			"  perigee history task list --job 'web/prod/*' --state failed --text 'connection refused' --since 3d\n" +
 			"  perigee history run list --param day=2026-11-20\n  perigee history deploy list --team web --by anna\n" +
 			"  perigee history event list --type 'token.*,webhook.*' --since 90d",
+	}
+	c.AddCommand(&cobra.Command{
+		Use: "show", Short: "Show how current the history is", Args: cobra.NoArgs,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			state, err := c.History(cmd.Context())
 			if err != nil {
@@ -34,19 +36,15 @@ was active at some time between them.`,
 			}
 			return a.show(state, func() { printHistory(a.output, state) })
 		}),
+	})
+	records := func(name string, verbs ...*cobra.Command) *cobra.Command {
+		return noun(name, "List and show past "+name+"s", verbs...)
 	}
-	c.AddCommand(verb{use: "show", short: "Show how current the history is", args: cobra.NoArgs}.of(c))
-	for _, kind := range []struct{ list, show func(*app) *cobra.Command }{
-		{pastTasksCommand, pastTaskCommand}, {pastRunsCommand, pastRunCommand},
-		{pastDeploysCommand, pastDeployCommand}, {pastEventsCommand, pastEventCommand},
-	} {
-		records := kind.show(a)
-		records.Short = "List and show past " + records.Name() + "s"
-		records.AddCommand(renamed("list", kind.list(a)),
-			renamed("show"+strings.TrimPrefix(records.Use, records.Name()), kind.show(a)))
-		c.AddCommand(records)
-		c.AddCommand(hidden(kind.list(a))...)
-	}
+	c.AddCommand(
+		records("task", pastTasksCommand(a), pastTaskCommand(a)),
+		records("run", pastRunsCommand(a), pastRunCommand(a)),
+		records("deploy", pastDeploysCommand(a), pastDeployCommand(a)),
+		records("event", pastEventsCommand(a), pastEventCommand(a)))
 	return c
 }
 

@@ -17,7 +17,7 @@ const noHistoryFormat = "No matching %s in history."
 
 func pastTasksCommand(a *app) *cobra.Command {
 	p := new(historyFlags)
-	c := &cobra.Command{Use: "tasks", Short: "List finished tasks"}
+	c := &cobra.Command{Use: "list", Short: "List finished tasks"}
 	c.Flags().StringVar(&p.f.Agent, "agent", "", "only on this agent (host or ID)")
 	c.Flags().StringVar(&p.states, "state", "",
 		"only these states, separated by commas: finished, failed, killed, lost")
@@ -38,7 +38,7 @@ func pastTasksCommand(a *app) *cobra.Command {
 
 func pastRunsCommand(a *app) *cobra.Command {
 	p := new(historyFlags)
-	c := &cobra.Command{Use: "runs", Short: "List finished runs"}
+	c := &cobra.Command{Use: "list", Short: "List finished runs"}
 	c.Flags().StringVar(&p.states, "state", "",
 		"only these states, separated by commas: succeeded, failed, cancelled, skipped, missed")
 	c.Flags().StringArrayVar(&p.parameters, "param", nil, "only with this parameter, as NAME=VALUE; may be repeated")
@@ -65,7 +65,7 @@ func pastRunsCommand(a *app) *cobra.Command {
 
 func pastDeploysCommand(a *app) *cobra.Command {
 	p := new(historyFlags)
-	c := &cobra.Command{Use: "deploys", Short: "List finished deploys"}
+	c := &cobra.Command{Use: "list", Short: "List finished deploys"}
 	c.Flags().StringVar(&p.states, "state", "",
 		"only these states, separated by commas: succeeded, failed, superseded, rolled_back, cancelled")
 	c.Flags().StringVar(&p.f.Text, "text", "", "only with all of these words in the message or reason")
@@ -82,7 +82,7 @@ func pastDeploysCommand(a *app) *cobra.Command {
 
 func pastEventsCommand(a *app) *cobra.Command {
 	p := new(historyFlags)
-	c := &cobra.Command{Use: "events", Short: "List past events"}
+	c := &cobra.Command{Use: "list", Short: "List past events"}
 	c.Flags().StringVar(&p.types, "type", "", "only event types that match patterns, such as deploy.*,task.failed")
 	c.Flags().StringVar(&p.f.Agent, "agent", "", "only about this agent (host or ID)")
 	c.Flags().StringVar(&p.f.Actor, "by", "", "only caused by this user")
@@ -103,7 +103,7 @@ func pastEventsCommand(a *app) *cobra.Command {
 }
 
 func pastTaskCommand(a *app) *cobra.Command {
-	return &cobra.Command{Use: "task TASK", Short: "Show a finished task with its timeline", Args: cobra.ExactArgs(1),
+	return &cobra.Command{Use: "show TASK", Short: "Show a finished task with its timeline", Args: cobra.ExactArgs(1),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			task, err := c.PastTask(cmd.Context(), args[0])
 			if err != nil {
@@ -114,7 +114,7 @@ func pastTaskCommand(a *app) *cobra.Command {
 }
 
 func pastRunCommand(a *app) *cobra.Command {
-	return &cobra.Command{Use: "run JOB/RUN", Short: "Show a finished run and its tasks", Args: cobra.ExactArgs(1),
+	return &cobra.Command{Use: "show JOB/RUN", Short: "Show a finished run and its tasks", Args: cobra.ExactArgs(1),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			t, err := parseTarget(args[0])
 			if err != nil {
@@ -161,7 +161,7 @@ func printPastRun(o *output, r *api.Run, tasks []api.Task) {
 }
 
 func pastDeployCommand(a *app) *cobra.Command {
-	return &cobra.Command{Use: "deploy JOB NUMBER", Short: "Show a finished deploy with its spec",
+	return &cobra.Command{Use: "show JOB NUMBER", Short: "Show a finished deploy with its spec",
 		Args: cobra.ExactArgs(2),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			number, err := deployNumber(args[1:])
@@ -198,7 +198,7 @@ func printPastDeploy(o *output, d *api.Deploy) {
 }
 
 func pastEventCommand(a *app) *cobra.Command {
-	return &cobra.Command{Use: "event ID", Short: "Show an event as JSON", Args: cobra.ExactArgs(1),
+	return &cobra.Command{Use: "show ID", Short: "Show an event as JSON", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			format := a.format
 			a.format = "json" // the only supported format; the client then sanitizes neither the event nor errors

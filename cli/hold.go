@@ -13,16 +13,45 @@ import (
 )
 
 func holdNoun(a *app) *cobra.Command {
-	c := holdCommand(a)
-	c.AddCommand(
-		verb{use: "list", short: "List the work that is held", args: cobra.NoArgs}.of(holdCommand(a)),
+	create := holdCreateCommand(a)
+	c := noun("hold", create.Short, holdListCommand(a), create, holdRemoveCommand(a),
 		showOneCommand(a, "hold", "WORK", (*client.Client).HeldWork,
-			func(h api.HeldWork) string { return string(h.Work) }, heldWorkHeader, a.heldWorkRow),
-		verb{use: "create deploys|crons|bounces...", long: c.Long, example: c.Example, args: cobra.MinimumNArgs(1),
-			flags: []string{"reason", "for"}}.of(holdCommand(a)),
-		verb{use: "remove deploys|crons|bounces|replacements...", short: "End a hold", args: cobra.MinimumNArgs(1),
-			preset: map[string]string{"end": "true"}}.of(holdCommand(a)))
+			func(h api.HeldWork) string { return string(h.Work) }, heldWorkHeader, a.heldWorkRow))
+	c.Long, c.Example = create.Long, create.Example
 	return c
+}
+
+func holdListCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the work that is held", Args: cobra.NoArgs,
+		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			held, err := c.HeldWork(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return list(a.output, held, "Nothing is held.", heldWorkHeader, a.heldWorkRow)
+		}),
+	}
+}
+
+func holdRemoveCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "remove deploys|crons|bounces|replacements...", Short: "End a hold", Args: cobra.MinimumNArgs(1),
+		ValidArgs: []string{
+			string(api.WorkDeploys), string(api.WorkCrons), string(api.WorkBounces), string(api.WorkReplacements),
+		},
+		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			return resumeWork(cmd.Context(), a.output, c, worksOf(args))
+		}),
+	}
+}
+
+func worksOf(names []string) []api.Work {
+	works := make([]api.Work, len(names))
+	for i, name := range names {
+		works[i] = api.Work(name)
+	}
+	return works
 }
 
 var heldWorkHeader = []string{"HELD", "BY", "SINCE", "UNTIL", "REASON"}
@@ -31,12 +60,12 @@ func (o *output) heldWorkRow(h api.HeldWork) []string {
 	return []string{string(h.Work), h.By, o.ago(h.At) + " ago", o.optionalClock(h.Until), h.Reason}
 }
 
-func holdCommand(a *app) *cobra.Command {
+func holdCreateCommand(a *app) *cobra.Command {
 	var reason string
 	var duration time.Duration
-	var end bool
 	c := &cobra.Command{
-		Use: "hold [deploys|crons|bounces...]", Short: "Hold new deploys, crons or bounces in the whole cluster",
+		Use: "create deploys|crons|bounces...", Short: "Hold new deploys, crons or bounces in the whole cluster",
+		Args: cobra.MinimumNArgs(1),
 		Long: `Holds work in the whole cluster, for example during an incident. Requests that
 are rejected because of it give your reason. Deploys in progress, rollbacks, scaling and runs that
 users start continue.
@@ -45,31 +74,15 @@ When more than a tenth of all tasks are lost at once, the scheduler replaces the
 their agents may return. The list shows this as replacements. It ends by itself, or you remove it.`,
 		Example: "  perigee hold create deploys bounces --reason 'database migration' --for 2h\n" +
 			"  perigee hold remove deploys",
-		ValidArgs: []string{
-			string(api.WorkDeploys), string(api.WorkCrons), string(api.WorkBounces), string(api.WorkReplacements),
-		},
+		ValidArgs: []string{string(api.WorkDeploys), string(api.WorkCrons), string(api.WorkBounces)},
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if err := checkFor(cmd, duration); err != nil {
 				return err
 			}
-			works := make([]api.Work, len(args))
-			for i, name := range args {
-				works[i] = api.Work(name)
-			}
-			switch {
-			case len(args) == 0 && (end || reason != ""):
-				return usageErrorf("name what to hold: deploys, crons or bounces")
-			case len(args) == 0:
-				held, err := c.HeldWork(cmd.Context())
-				if err != nil {
-					return err
-				}
-				return list(a.output, held, "Nothing is held.", heldWorkHeader, a.heldWorkRow)
-			case end:
-				return resumeWork(cmd.Context(), a.output, c, works)
-			case strings.TrimSpace(reason) == "":
+			if strings.TrimSpace(reason) == "" {
 				return usageErrorf("give a --reason: everybody whose request is rejected sees it")
 			}
+			works := worksOf(args)
 			changed, err := c.HoldWork(cmd.Context(),
 				api.HoldWorkRequest{Work: works, Reason: reason, For: api.Duration(duration)}, client.WriteOptions{})
 			if err != nil {
@@ -82,7 +95,6 @@ their agents may return. The list shows this as replacements. It ends by itself,
 	}
 	c.Flags().StringVar(&reason, "reason", "", "reason, shown to everybody whose request is rejected")
 	addForFlag(c, &duration, "end it after this time")
-	c.Flags().BoolVar(&end, "end", false, "end the hold")
 	return c
 }
 

@@ -23,7 +23,6 @@ func identityCommand(a *app) *cobra.Command {
 		Use: "identity", Short: "Manage the keys and roles of tasks' identity tokens",
 		Long: `Tasks of jobs with "identity" get short-lived tokens that clouds, Vault and Perigee's API
 accept in place of stored credentials. See docs/users/identity.md.`,
-		Args: cobra.NoArgs, RunE: show,
 	}
 	c.AddCommand(&cobra.Command{Use: "show", Short: "Show the issuer and its keys", Args: cobra.NoArgs, RunE: show},
 		identityExportCommand(a), signingKeyCommand(a), jobGrantCommand(a))

@@ -19,12 +19,6 @@ func imageNoun(a *app) *cobra.Command {
 	return noun("image", "Pull container images in advance", warmCommand(a))
 }
 
-func imagesCommand(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "images", Short: "Manage container images on agents"}
-	c.AddCommand(warmCommand(a))
-	return c
-}
-
 func warmCommand(a *app) *cobra.Command {
 	var f agentFilter
 	var concurrency int

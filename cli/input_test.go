@@ -51,7 +51,7 @@ func TestFlagsAsPeopleWriteThem(t *testing.T) {
 		{`"stages":["devel","staging","test"]`,
 			[]string{"token", "create", "web", "viewer", "--stage", "devel, staging", "--stage", "test"}},
 		{`"keep":"48h"`, []string{"webhook", "rotate", "w1", "--keep", "2d"}},
-		{"state=failed%2Clost", []string{"history", "tasks", "--state", "failed, lost"}},
+		{"state=failed%2Clost", []string{"history", "task", "list", "--state", "failed, lost"}},
 		{"type=job.removed%2Ctask.%2A", []string{
 			"history", "events", "--type", "job.removed, task.*,", "--since", "1d12h",
 		}},
@@ -73,7 +73,7 @@ func TestListsOfMoreThanAPage(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(map[string]any{"items": make([]struct{}, limit), "next": "more"})
 	}))
 	t.Cleanup(s.Close)
-	for _, verb := range [][]string{{"runs", "web/prod/a"}, {"deploys", "web/prod/a"}, {"groups"}} {
+	for _, verb := range [][]string{{"run", "list", "web/prod/a"}, {"deploy", "list", "web/prod/a"}, {"deploy-group", "list"}} {
 		for n, want := range map[string]int{"2500": 2500, "0": 100} {
 			var out, output bytes.Buffer
 			code := cli.Run(t.Context(), append([]string{"--api", s.URL, "-o", "json", "-n", n}, verb...),

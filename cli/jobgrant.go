@@ -26,7 +26,6 @@ func jobGrantCommand(a *app) *cobra.Command {
 	}
 	c := &cobra.Command{
 		Use: "grant", Short: "Grant jobs roles in Perigee's API",
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(
 		&cobra.Command{Use: "list", Short: "List the roles of jobs", Args: cobra.NoArgs, RunE: a.withClient(show)},

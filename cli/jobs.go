@@ -18,17 +18,17 @@ import (
 
 func jobNoun(a *app) *cobra.Command {
 	show := verb{use: "show JOB", short: "Show a job with its tasks, deploy and latest runs", args: cobra.ExactArgs(1)}
-	c := noun("job", "List, show and remove jobs", renamed("list [JOB...]", jobsCommand(a)), show.of(statusCommand(a)),
-		renamed("remove JOB", removeCommand(a)))
+	c := noun("job", "List, show and remove jobs",
+		jobListCommand(a), show.of(statusCommand(a)), jobRemoveCommand(a))
 	c.Long = "A job is named team/stage/name. `perigee deploy FILE` creates or changes it."
 	return c
 }
 
-func jobsCommand(a *app) *cobra.Command {
+func jobListCommand(a *app) *cobra.Command {
 	var f client.JobFilter
 	var kind string
 	c := &cobra.Command{
-		Use: "jobs [JOB...]", Aliases: []string{"list", "ls"}, Short: "List jobs",
+		Use: "list [JOB...]", Short: "List jobs",
 		Example: "  perigee job list --team web --state waiting\n" +
 			"  perigee job list --name 'check*' --label tier=front",
 		ValidArgsFunction: completeJobs(a),

@@ -21,7 +21,7 @@ func TestJobs_ReportCrashLoop(t *testing.T) {
 			Tasks:     api.Counts{Running: 2, Ready: 1, Failing: 1},
 		},
 	}
-	code, out, errs := newFakeAPI(t, map[string]any{"GET /v1/jobs": api.Page[api.Job]{Items: jobs}}).run("jobs")
+	code, out, errs := newFakeAPI(t, map[string]any{"GET /v1/jobs": api.Page[api.Job]{Items: jobs}}).run("job", "list")
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "1 task keeps failing: `perigee explain web/prod/shop`\n")
 }

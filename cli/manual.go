@@ -80,7 +80,7 @@ func manualPage(command *cobra.Command) string {
 			return page
 		}
 		if c.Hidden {
-			return "docs/reference/cli.md#old-spellings"
+			return commandReference
 		}
 	}
 	if !command.HasParent() {

@@ -64,9 +64,6 @@ func argCountError(c *cobra.Command, args []string) error {
 	if len(args) < needed {
 		return usageErrorf("%s is missing: write `%s`", names[len(args)], synopsis)
 	}
-	if len(args) == 0 {
-		return usageErrorf("a verb is missing, as in `%s list`", c.CommandPath())
-	}
 	extra := args[len(names)]
 	if c.HasSubCommands() && len(names) == 0 {
 		return unknownCommand(c, extra)
@@ -151,6 +148,9 @@ func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
 		return usageErrorf("unknown flag -%s%s", name, prefixed(": ", foreignFlags[foreignShortFlags[name]]))
 	}
 	message := "unknown flag --" + name
+	if name == "dry-run" && c.Flags().Lookup("plan") != nil {
+		return usageErrorf("%s: write --plan", message)
+	}
 	if advice := foreignFlags[name]; advice != "" {
 		return usageErrorf("%s: %s", message, advice)
 	}

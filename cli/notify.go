@@ -12,17 +12,6 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-func notificationNoun(a *app) *cobra.Command {
-	show := renamed("show NOTIFICATION", webhookShowCommand(a))
-	show.Short = "Show a notification and its deliveries"
-	c := notificationCommands(a, "notification")
-	c.AddCommand(renamed("create URL", notifyAddCommand(a)), show)
-	remove, _, err := c.Find([]string{"remove"})
-	must(err)
-	remove.PreRunE = a.withClient(checkNotification)
-	return c
-}
-
 // checkNotification rejects the ID of a plain webhook.
 func checkNotification(cmd *cobra.Command, c *client.Client, args []string) error {
 	w, err := c.Webhook(cmd.Context(), args[0])
@@ -32,26 +21,21 @@ func checkNotification(cmd *cobra.Command, c *client.Client, args []string) erro
 	return err
 }
 
-func notifyCommand(a *app) *cobra.Command {
-	c := notificationCommands(a, "notify")
-	c.AddCommand(notifyAddCommand(a))
-	return c
-}
-
-// notificationCommands returns a noun with the verbs that notification and its old spelling share.
-func notificationCommands(a *app, name string) *cobra.Command {
+func notificationNoun(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use: name, Short: "Notify people of failures, by email or in a chat",
+		Use: "notification", Short: "Notify people of failures, by email or in a chat",
 		Long: `Sends messages to people: by email, or in Slack, Microsoft Teams and chats that accept
 Slack's messages. A notification is a webhook, so "perigee webhook" shows its deliveries too.`,
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	test, remove := webhookTestCommand(a), webhookRemoveCommand(a)
 	test.Use, test.Short = "test NOTIFICATION", "Send a test message, and show the response"
 	test.Long = `Sends a test message, and shows the response of the mail server or chat service. The exit
 status is 1 if it did not accept the message.`
 	remove.Use, remove.Short = "remove NOTIFICATION", "Delete a notification"
-	c.AddCommand(notifyListCommand(a), test, remove)
+	remove.PreRunE = a.withClient(checkNotification)
+	show := webhookShowCommand(a)
+	show.Use, show.Short = "show NOTIFICATION", "Show a notification and its deliveries"
+	c.AddCommand(notifyAddCommand(a), notifyListCommand(a), show, test, remove)
 	return c
 }
 
@@ -59,7 +43,7 @@ func notifyAddCommand(a *app) *cobra.Command {
 	var r api.WebhookRequest
 	var topics []string
 	c := &cobra.Command{
-		Use: "add URL", Short: "Notify people of failures", Args: cobra.ExactArgs(1),
+		Use: "create URL", Short: "Notify people of failures", Args: cobra.ExactArgs(1),
 		Long: `Sends messages about a team's jobs to email addresses, or to the URL of an incoming webhook
 of Slack or Teams. Messages have a pause of 5 minutes between them, and each describes everything
 since the last one.

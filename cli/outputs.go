@@ -23,8 +23,7 @@ import (
 
 func outputNoun(a *app) *cobra.Command {
 	const source = "JOB/RUN|JOB/INSTANCE|TASK"
-	download := renamed("download "+source+" [FILE...]", outputsCommand(a))
-	download.Short = "Download the files that a task has uploaded"
+	download := outputsCommand(a)
 	download.PreRunE = func(cmd *cobra.Command, args []string) error {
 		if all, _ := cmd.Flags().GetBool("all"); len(args) == 1 && !all {
 			return usageErrorf("name the files to download, or pass --all")
@@ -42,8 +41,8 @@ func outputsCommand(a *app) *cobra.Command {
 	var dest, group string
 	var allFiles bool
 	c := &cobra.Command{
-		Use:   "outputs JOB/RUN|JOB/INSTANCE|TASK [FILE...]",
-		Short: "List or download the files that a task has uploaded", Args: cobra.MinimumNArgs(1),
+		Use:   "download JOB/RUN|JOB/INSTANCE|TASK [FILE...]",
+		Short: "Download the files that a task has uploaded", Args: cobra.MinimumNArgs(1),
 		Long: `Downloads files that a task uploaded when it ended: those that match outputs in its job
 file. For a run or instance, they are those of the last attempt that has ended; name a task
 for another one.

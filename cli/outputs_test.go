@@ -74,7 +74,7 @@ func TestOutputs_DownloadContinuesAfterAFailure(t *testing.T) {
 	defer server.Close()
 	dir := t.TempDir()
 	var out strings.Builder
-	code := Run(t.Context(), []string{"outputs", "t-1", "--all", "--to", dir, "--api", server.URL},
+	code := Run(t.Context(), []string{"output", "download", "t-1", "--all", "--to", dir, "--api", server.URL},
 		Streams{In: strings.NewReader(""), Out: &out, Err: &out})
 	require.NotZero(t, code)
 	require.FileExists(t, filepath.Join(dir, "1"), out.String())
@@ -100,7 +100,7 @@ func TestOutputs_ControlCharactersInNames(t *testing.T) {
 	dir := t.TempDir()
 	for _, flags := range [][]string{nil, {"--all", "--to", dir}} {
 		var out strings.Builder
-		code := Run(t.Context(), append([]string{"outputs", "t-1", "--api", server.URL}, flags...),
+		code := Run(t.Context(), append([]string{"output", "download", "t-1", "--api", server.URL}, flags...),
 			Streams{In: strings.NewReader(""), Out: &out, Err: &out})
 		require.Zero(t, code, out.String())
 		require.NotContains(t, out.String(), "\x1b")
@@ -115,7 +115,7 @@ func TestOutputs_AllNamesSkippedFiles(t *testing.T) {
 	}))
 	defer server.Close()
 	var stderr strings.Builder
-	require.Zero(t, Run(t.Context(), []string{"outputs", "t-1", "--all", "--to", t.TempDir(), "--api", server.URL},
+	require.Zero(t, Run(t.Context(), []string{"output", "download", "t-1", "--all", "--to", t.TempDir(), "--api", server.URL},
 		Streams{In: strings.NewReader(""), Out: io.Discard, Err: &stderr}))
 	require.Contains(t, stderr.String(), "not uploaded: latest (it is a link to a directory)")
 }

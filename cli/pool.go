@@ -19,10 +19,8 @@ const allStages = "*"
 
 func poolCommand(a *app) *cobra.Command {
 	var team string
-	c := &cobra.Command{
-		Use: "pool", Short: "Limit how many workflow tasks use a shared resource",
-		Args:    cobra.NoArgs,
-		Example: "  perigee pool list\n  perigee pool set growth/warehouse 4 --stages prod",
+	listPools := &cobra.Command{
+		Use: "list", Short: "List pools", Args: cobra.NoArgs,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			pools, err := fetchPools(c, cmd.Context())
 			if err != nil {
@@ -35,10 +33,11 @@ func poolCommand(a *app) *cobra.Command {
 				poolHeader, poolRow)
 		}),
 	}
-	c.Flags().StringVar(&team, "team", "", "only this team")
-	c.AddCommand(verb{use: "list", short: "List pools", args: cobra.NoArgs, flags: []string{"team"}}.of(c),
+	listPools.Flags().StringVar(&team, "team", "", "only this team")
+	c := noun("pool", "Limit how many workflow tasks use a shared resource", listPools,
 		showOneCommand(a, "pool", "TEAM/NAME", fetchPools, func(p api.Pool) string { return p.Name },
 			poolHeader, poolRow, printPoolHolders))
+	c.Example = "  perigee pool list\n  perigee pool set growth/warehouse 4 --stages prod"
 	var stages []string
 	set := &cobra.Command{
 		Use: "set TEAM/NAME SLOTS", Short: "Create a pool, or change its size", Args: cobra.ExactArgs(2),

@@ -25,11 +25,10 @@ func quarantineCommand(a *app) *cobra.Command {
 quarantines it and serves everything else. Its tasks keep running, but nothing is started, stopped or
 deployed for it.`,
 		Example: "  perigee quarantine list\n  perigee quarantine remove etl/prod/load",
-		Args:    cobra.NoArgs, RunE: show,
 	}
 	var kind string
 	release := &cobra.Command{
-		Use: "release NAME", Short: "End a quarantine", Args: cobra.ExactArgs(1),
+		Use: "remove NAME", Short: "End a quarantine", Args: cobra.ExactArgs(1),
 		Long: "Ends a quarantine. If its cause persists, the scheduler begins a new one.",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			r := api.ReleaseRequest{Kind: api.QuarantineKind(kind), Name: args[0]}
@@ -46,8 +45,7 @@ deployed for it.`,
 	c.AddCommand(&cobra.Command{Use: "list", Short: "List what is quarantined", Args: cobra.NoArgs, RunE: show})
 	c.AddCommand(showOneCommand(a, "quarantine", "NAME", (*client.Client).Quarantines,
 		func(q api.Quarantine) string { return q.Name }, header, row))
-	c.AddCommand(verb{use: "remove NAME", long: release.Long, args: release.Args, flags: []string{"kind"}}.of(release))
-	c.AddCommand(hidden(release)...)
+	c.AddCommand(release)
 	return c
 }
 

@@ -28,7 +28,7 @@ func TestQuarantine(t *testing.T) {
 		want string
 	}{
 		{[]string{"quarantine", "list"}, "web/prod/shop +job .* it failed"},
-		{[]string{"quarantine", "release", q.Name}, "web/prod/shop is released"},
+		{[]string{"quarantine", "remove", q.Name}, "web/prod/shop is released"},
 		{[]string{"status", q.Name}, notice},
 		{[]string{"explain", q.Name}, notice},
 	} {

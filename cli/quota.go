@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -13,28 +12,9 @@ import (
 )
 
 func quotaCommand(a *app) *cobra.Command {
-	c := &cobra.Command{
-		Use: "quota [TEAM]", Short: "Show the quotas and usage of teams", Args: cobra.MaximumNArgs(1),
-		Example: "  perigee quota list\n  perigee quota set web --production cpus=40,memory=200GiB --other cpus=10",
-		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			all := []api.Quota{}
-			if len(args) == 1 {
-				q, err := c.Quota(cmd.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				all = append(all, *q)
-			} else {
-				quotas, err := c.Quotas(cmd.Context())
-				if err != nil {
-					return err
-				}
-				all = append(all, quotas...)
-			}
-			return a.show(all, func() { printQuotas(a.output, all) })
-		}),
-	}
-	c.AddCommand(quotaListCommand(a), quotaShowCommand(a), quotaSetCommand(a), quotaRemoveCommand(a))
+	c := noun("quota", "Show the quotas and usage of teams",
+		quotaListCommand(a), quotaShowCommand(a), quotaSetCommand(a), quotaRemoveCommand(a))
+	c.Example = "  perigee quota list\n  perigee quota set web --production cpus=40,memory=200GiB --other cpus=10"
 	return c
 }
 
@@ -46,11 +26,6 @@ func quotaListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// In the old spelling `quota TEAM`, this command line names a team.
-			if i := slices.IndexFunc(all, func(q api.Quota) bool { return q.Team == "list" }); i >= 0 {
-				a.warn(`showing only the team named "list": leave out that word to list all teams`)
-				all = all[i : i+1]
-			}
 			return a.show(append([]api.Quota{}, all...), func() { printQuotas(a.output, all) })
 		}),
 	}
@@ -58,14 +33,8 @@ func quotaListCommand(a *app) *cobra.Command {
 
 func quotaShowCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "show TEAM", Short: "Show the quota and usage of a team", Args: cobra.MaximumNArgs(1),
+		Use: "show TEAM", Short: "Show the quota and usage of a team", Args: cobra.ExactArgs(1),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if len(args) == 0 { // the old spelling `quota TEAM`, if a team is named show
-				if err := cmd.Parent().RunE(cmd, []string{"show"}); !isNotFound(err) {
-					return err
-				}
-				return argCountError(cmd, args)
-			}
 			q, err := c.Quota(cmd.Context(), args[0])
 			if err != nil {
 				return err

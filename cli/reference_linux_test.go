@@ -24,13 +24,8 @@ func TestReference_IsCurrent(t *testing.T) {
 	t.Parallel()
 	const page = "../" + commandReference
 	root := (&app{output: &output{}}).root([]*cobra.Command{devcluster.Command()})
-	var spellings [][]string
-	for _, pair := range oldSpellings {
-		spellings = append(spellings, []string{"`" + pair[0] + "`", "`" + pair[1] + "`"})
-	}
 	generated.Block(t, page, "global flags", flagTable(root.PersistentFlags()))
 	generated.Block(t, page, "exit statuses", exitStatusTable(t))
-	generated.Block(t, page, "old spellings", generated.Table([]string{"Old", "New"}, spellings))
 	generated.Block(t, page, "commands", commandSections(root))
 }
 

@@ -17,7 +17,6 @@ func repositoryCommand(a *app) *cobra.Command {
 		Use: "repository", Short: "Deploy jobs from Git repositories",
 		Long: `Shows the Git repositories whose jobs are deployed with each commit. Operators add them to
 the schedulers' configuration; see docs/users/repositories.md.`,
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(repositoryListCommand(a), repositoryShowCommand(a), repositoryCheckCommand(a))
 	return c

@@ -72,9 +72,9 @@ func testRepository_DeploysCommits(t *testing.T) {
 	w.awaitDeployEnd("shop/prod/web", 2, api.DeploySucceeded)
 	require.Contains(t, w.must("repository", "check", "shop"), fixed[:8]+" Mend")
 	require.EqualValues(t, 2, w.job("shop/prod/report").Deploy)
-	require.Contains(t, w.must("deploys", "shop/prod/web"), "Mend ("+fixed[:8]+")")
+	require.Contains(t, w.must("deploy", "list", "shop/prod/web"), "Mend ("+fixed[:8]+")")
 
-	w.must("remove", "--yes", "shop/prod/report")
+	w.must("job", "remove", "--yes", "shop/prod/report")
 	require.Equal(t, 7, w.run("repository", "check", "shop").code)
 	require.Regexp(t, `deployed, out of sync .*shop/prod/report: removed by hand`, w.must("repository", "list"))
 

@@ -12,7 +12,7 @@ import (
 
 func runNoun(a *app) *cobra.Command {
 	c := alsoVerb(runCommand(a))
-	c.AddCommand(renamed("list JOB", runsCommand(a)), runShowCommand(a))
+	c.AddCommand(runListCommand(a), runShowCommand(a))
 	return c
 }
 
@@ -44,12 +44,12 @@ func runShowCommand(a *app) *cobra.Command {
 	}
 }
 
-func runsCommand(a *app) *cobra.Command {
+func runListCommand(a *app) *cobra.Command {
 	var f client.RunFilter
 	var limit int
 	var watch bool
 	c := &cobra.Command{
-		Use: "runs JOB", Short: "List the runs of a cron or batch job, or a workflow, newest first",
+		Use: "list JOB", Short: "List the runs of a cron or batch job, or a workflow, newest first",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -58,11 +58,11 @@ func testOutput_JSON(t *testing.T) {
 	require.Equal(t, job, written.Job)
 	require.True(t, written.Created)
 	var jobs []api.Job
-	require.NoError(t, json.Unmarshal([]byte(w.must("jobs", "--team", "shop", "-o", "json")), &jobs))
+	require.NoError(t, json.Unmarshal([]byte(w.must("job", "list", "--team", "shop", "-o", "json")), &jobs))
 	require.Len(t, jobs, 1)
 	require.Equal(t, job, jobs[0].Job)
 	var agents []api.Agent
-	require.NoError(t, json.Unmarshal([]byte(w.must("agents", "-o", "json")), &agents))
+	require.NoError(t, json.Unmarshal([]byte(w.must("agent", "list", "-o", "json")), &agents))
 	require.NotEmpty(t, agents)
 	for _, command := range []string{"status", "explain", "deploys"} {
 		require.True(t, json.Valid([]byte(w.must(command, job, "-o", "json"))), command)

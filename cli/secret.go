@@ -22,7 +22,6 @@ their values. Stored values cannot be displayed.
 
 shop/database is for all jobs of the team shop. If there is a shop/prod/database, jobs of the
 stage prod use that instead, so the same job file works in all stages.`,
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(secretSetCommand(a), secretUnsetCommand(a), secretListCommand(a), secretShowCommand(a),
 		secretRemoveCommand(a), secretKeyCommand(a), secretResealCommand(a))

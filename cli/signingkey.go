@@ -14,7 +14,6 @@ import (
 func signingKeyCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "key", Short: "List and rotate the keys that sign identity tokens",
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(signingKeyListCommand(a), signingKeyShowCommand(a), signingKeyCreateCommand(a),
 		signingKeyChange{use: "activate KEY", short: "Sign with the pending key now", state: "active",

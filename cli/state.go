@@ -17,8 +17,7 @@ import (
 
 func stateCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use: "state", Short: "Create, back up, inspect and restore the state of a cluster", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Use: "state", Short: "Create, back up, inspect and restore the state of a cluster",
 	}
 	c.AddCommand(backupCommand(a))
 	c.AddCommand(journalCommands(a)...)

@@ -55,8 +55,6 @@ a partial state.`,
 	c.Flags().BoolVar(&f.offline, "offline", false,
 		"do not query Mesos, and do not show which tasks would be killed or started")
 	c.Flags().BoolVar(&f.dryRun, "plan", false, "only show what would happen")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "old spelling of --plan")
-	must(c.Flags().MarkHidden("dry-run"))
 	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "list all tasks, not only the first of each kind")
 	return c

@@ -60,7 +60,7 @@ func testDeploy_SteeredByHand(t *testing.T) {
 	require.Contains(t, busy.stderr, "deploy 2", "which one is in progress")
 
 	w.must("pause", job, "--deploy", "--reason", "lunch")
-	require.Contains(t, w.must("deploys", job, "2"), "lunch")
+	require.Contains(t, w.must("deploy", "show", job, "2"), "lunch")
 	paused := w.run("promote", job)
 	require.Equal(t, 5, paused.code, paused.stderr)
 	w.must("resume", job, "--deploy")
@@ -104,7 +104,7 @@ func testDeploy_GroupIsAllOrNothing(t *testing.T) {
 	require.Equal(t, api.DeploySucceeded, w.deploy("shop/test/front", 2).State,
 		"the first went well, and was undone because of the second")
 	require.Equal(t, api.DeployRolledBack, w.deploy("shop/test/back", 2).State)
-	require.Contains(t, w.must("groups"), "rolled back")
+	require.Contains(t, w.must("deploy-group", "list"), "rolled back")
 }
 
 // A deploy can resume a paused job; if it fails, the job stays paused. Otherwise, the deploy starts when

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,15 +48,15 @@ func TestJobs_WhyTasksWait(t *testing.T) {
 	responses := map[string]any{
 		"GET /v1/jobs": jobs, "GET /v1/agents": api.Page[api.Agent]{}, "GET /readyz": api.Readiness{Ready: true},
 	}
-	for _, command := range []string{"jobs", "status"} {
-		_, out, _ := newFakeAPI(t, responses).run(command)
+	for _, command := range []string{"job list", "status"} {
+		_, out, _ := newFakeAPI(t, responses).run(strings.Fields(command)...)
 		require.Contains(t, out, "only the leader knows")
 	}
 	responses["GET /v1/pending"] = api.Page[api.JobPending]{
 		Items: []api.JobPending{{Job: "web/devel/hello", Reasons: waiting("fits nowhere")}},
 	}
-	for _, command := range []string{"jobs", "status"} {
-		code, out, errs := newFakeAPI(t, responses).run(command)
+	for _, command := range []string{"job list", "status"} {
+		code, out, errs := newFakeAPI(t, responses).run(strings.Fields(command)...)
 		require.Zero(t, code, errs)
 		require.Contains(t, out, "fits nowhere")
 	}

@@ -11,15 +11,12 @@ import (
 )
 
 func taskNoun(a *app) *cobra.Command {
-	c := taskCommand(a)
-	c.Short = "List and show tasks"
-	c.AddCommand(renamed("list [JOB]", tasksCommand(a)), renamed("show TASK|JOB/INSTANCE|JOB/RUN", taskCommand(a)))
-	return c
+	return noun("task", "List and show tasks", taskListCommand(a), taskShowCommand(a))
 }
 
-func taskCommand(a *app) *cobra.Command {
+func taskShowCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "task TASK|JOB/INSTANCE", Short: "Show a task with its timeline", Args: cobra.ExactArgs(1),
+		Use: "show TASK|JOB/INSTANCE|JOB/RUN", Short: "Show a task with its timeline", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: completeFirst(a, taskNames),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			t, err := parseTarget(args[0])

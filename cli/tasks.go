@@ -12,10 +12,10 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-func tasksCommand(a *app) *cobra.Command {
+func taskListCommand(a *app) *cobra.Command {
 	var f client.TaskFilter
 	c := &cobra.Command{
-		Use: "tasks [JOB]", Aliases: []string{"ps"}, Short: "List live tasks", Args: cobra.MaximumNArgs(1),
+		Use: "list [JOB]", Short: "List live tasks", Args: cobra.MaximumNArgs(1),
 		Long: `Lists live tasks, of one job or of all. --ended adds finished tasks that are still in the
 live state; ` + "`perigee history task list`" + ` lists the others.`,
 		Example:           "  perigee task list --host 10.0.0.7\n  perigee task list web/prod/checkout --ended",

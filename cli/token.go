@@ -17,11 +17,9 @@ func tokenCommand(a *app) *cobra.Command {
 		Use: "token", Short: "Create, list and revoke access tokens",
 		Long: `Creates, lists and revokes access tokens. Commands use the token of --token, PERIGEE_TOKEN,
 the file in PERIGEE_TOKEN_FILE, the context or ~/.config/perigee/token, in this order.`,
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(tokenInitCommand(a), tokenCreateCommand(a), tokenListCommand(a),
-		tokenShowCommand(a), renamed("remove TOKEN", tokenRevokeCommand(a)), whoamiCommand(a))
-	c.AddCommand(hidden(tokenRevokeCommand(a))...)
+		tokenShowCommand(a), tokenRevokeCommand(a), whoamiCommand(a))
 	return c
 }
 
@@ -219,7 +217,7 @@ var tokenStyles = map[string]textStyle{api.TokenActive: green, api.TokenExpired:
 
 func tokenRevokeCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke TOKEN", Short: "Revoke a token", Args: cobra.ExactArgs(1),
+		Use: "remove TOKEN", Short: "Revoke a token", Args: cobra.ExactArgs(1),
 		Long: "Revokes a token immediately. TOKEN is its ID or its full text.",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			id := args[0]

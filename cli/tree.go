@@ -3,9 +3,9 @@ package cli
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // Annotations of commands.
@@ -65,35 +65,38 @@ func (a *app) addCommands(root *cobra.Command, extra []*cobra.Command) {
 			markNouns(c)
 		}
 	}
-	root.AddCommand(oldCommands(a)...)
+	root.AddCommand(foreignAliases(a)...)
 	root.AddCommand(foreignCommandStubs()...)
 	a.setHelp(root, verbs, nouns)
 }
 
 // noun returns a command that only groups verbs.
 func noun(name, short string, verbs ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{
-		Use: name, Short: short, Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
+	c := &cobra.Command{Use: name, Short: short}
 	c.AddCommand(verbs...)
 	return c
 }
 
-// markNouns marks a command, and those below it that have verbs, as nouns. Many nouns still work without a verb, as in
-// `perigee quota TEAM`. That is an old spelling, so help and completion leave out its arguments and flags.
+// markNouns marks a command, and those below it that have verbs, as nouns. A noun without its verb is an error.
 func markNouns(c *cobra.Command) {
 	if !c.HasSubCommands() {
 		return
 	}
 	mark(c, nounMark)
 	if !hasMark(c, verbMark) {
-		c.Use, c.ValidArgs, c.ValidArgsFunction = c.Name(), nil, cobra.NoFileCompletions
-		c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = true })
+		c.Args, c.RunE, c.ValidArgsFunction = cobra.NoArgs, missingVerb, cobra.NoFileCompletions
 	}
 	for _, sub := range c.Commands() {
 		markNouns(sub)
 	}
+}
+
+func missingVerb(c *cobra.Command, _ []string) error {
+	var verbs []string
+	for _, sub := range c.Commands() {
+		verbs = append(verbs, sub.Name())
+	}
+	return usageErrorf("a verb is missing: `%s` has %s", c.CommandPath(), strings.Join(verbs, ", "))
 }
 
 // alsoVerb marks a command as both a noun and a verb.
@@ -112,14 +115,8 @@ func mark(c *cobra.Command, name string) {
 
 func hasMark(c *cobra.Command, name string) bool { return c.Annotations[name] != "" }
 
-// renamed returns a command with another name and synopsis.
-func renamed(use string, c *cobra.Command) *cobra.Command {
-	c.Use, c.Aliases = use, nil
-	return c
-}
-
-// verb is one use of a command that has several, such as `deploy-group show` of `groups`. Both run the same code, so
-// they cannot drift apart.
+// verb is one use of a command that has several, such as `job show` of `status`. All run the same code, so they
+// cannot drift apart.
 type verb struct {
 	use, short, long, example string
 	args                      cobra.PositionalArgs

@@ -147,7 +147,7 @@ func TestHelp_DescribesEverydayCommandsAndListsAll(t *testing.T) {
 	}
 }
 
-func TestCompletion_OffersOnlyNewSpellings(t *testing.T) {
+func TestCompletion_OffersNounsAndVerbs(t *testing.T) {
 	t.Parallel()
 	r := newSampleAPI(t)
 	for typed, want := range map[string]string{
@@ -180,13 +180,34 @@ func TestNouns_ShowOneObject(t *testing.T) {
 		{"deploy-group show build-1", "run list JOB --group build-1", codeNotFound},
 		{"workflow remove web/prod/shop --yes", "is not a workflow", codeUsage},
 		{"output download t-1", "pass --all", codeUsage},
-		{"task", "`perigee task list`", codeUsage},
+		{"task", "`perigee task` has list, show", codeUsage},
+		{"quota web", "unknown command", codeUsage},
 		{"quota show", "TEAM is missing", codeUsage},
 		{"deploy list", "JOB is missing", codeUsage},
 	} {
 		code, out, errs := r.run(strings.Fields(c.typed)...)
 		require.Equal(t, c.code, code, "%s: %s", c.typed, errs)
 		require.Regexp(t, c.shown, out+errs, c.typed)
+	}
+	require.Empty(t, r.lastWrite())
+}
+
+func TestQuotaList_ListsAllTeamsEvenIfOneIsNamedList(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/quotas": api.Page[api.Quota]{Items: []api.Quota{{Team: "list"}, {Team: "other"}}},
+	})
+	_, out, errs := r.run("quota", "list")
+	require.Regexp(t, `(?ms)^list .*^other `, out, errs)
+}
+
+func TestWorkflowRerun_FromIsOnlyATime(t *testing.T) {
+	t.Parallel()
+	r := newSampleAPI(t)
+	for _, target := range []string{"a/b/c", "a/b/c/20260105T013000Z"} {
+		code, _, errs := r.run("workflow", "rerun", target, "--from", "load")
+		require.Equal(t, codeUsage, code)
+		require.Contains(t, errs, "--task names a task")
 	}
 	require.Empty(t, r.lastWrite())
 }

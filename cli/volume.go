@@ -17,12 +17,9 @@ import (
 )
 
 func volumeCommand(a *app) *cobra.Command {
-	c := listVolumesCommand(a)
-	c.Use, c.Aliases, c.Args = "volume", []string{"volumes"}, cobra.NoArgs
-	c.Short = "List, open, abandon and remove persistent volumes"
-	c.AddCommand(listVolumesCommand(a), showVolumeCommand(a), execVolumeCommand(a), abandonVolumeCommand(a),
-		reattachVolumeCommand(a), removeVolumeCommand(a))
-	return c
+	return noun("volume", "List, open, abandon and remove persistent volumes", listVolumesCommand(a),
+		showVolumeCommand(a), execVolumeCommand(a), abandonVolumeCommand(a), reattachVolumeCommand(a),
+		removeVolumeCommand(a))
 }
 
 func listVolumesCommand(a *app) *cobra.Command {

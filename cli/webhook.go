@@ -18,13 +18,11 @@ func webhookCommand(a *app) *cobra.Command {
 		Use: "webhook", Short: "Send events to URLs",
 		Long: `Sends events to URLs: signed, in order for each job, and retried until the consumer accepts
 them. docs/users/webhooks.md describes how a consumer verifies them.`,
-		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(webhookCreateCommand(a), webhookListCommand(a), webhookShowCommand(a), webhookUpdateCommand(a),
 		webhookRemoveCommand(a),
 		webhookRotateCommand(a), webhookTestCommand(a), webhookEnableCommand(a), webhookDisableCommand(a),
 		deadLetterNoun(a), redeliverCommand(a))
-	c.AddCommand(hidden(deadLettersCommand(a))...)
 	return c
 }
 

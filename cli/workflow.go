@@ -16,16 +16,14 @@ import (
 
 func workflowCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use: "workflow", Short: "Run, inspect and repair workflows", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Use: "workflow", Short: "Run, inspect and repair workflows",
 	}
-	c.AddCommand(hidden(workflowRunsCommand(a))...)
 	c.AddCommand(verb{
 		use: "list", short: "List workflows", args: cobra.NoArgs,
 		flags:  []string{"team", "stage", "name", "state", "attention", "label"},
 		preset: map[string]string{"kind": string(api.KindWorkflow)},
-	}.of(jobsCommand(a)))
-	c.AddCommand(renamed("grid JOB", workflowRunsCommand(a)), workflowRemoveCommand(a),
+	}.of(jobListCommand(a)))
+	c.AddCommand(workflowGridCommand(a), workflowRemoveCommand(a),
 		workflowShowCommand(a), runCommand(a), workflowRerunCommand(a),
 		workflowMarkCommand(a), backfillCommand(a),
 		workflowItemsCommand(a), gapsCommand(a), workflowCancelCommand(a), workflowPauseCommand(a), workflowResumeCommand(a))
@@ -55,7 +53,7 @@ schedule.missed says which of the intervals that were due during the pause still
 }
 
 func workflowRemoveCommand(a *app) *cobra.Command {
-	c := renamed("remove JOB", removeCommand(a))
+	c := jobRemoveCommand(a)
 	c.Short, c.ValidArgsFunction = "Stop a workflow's tasks and delete it", completeJobs(a, api.KindWorkflow)
 	remove := c.RunE
 	c.RunE = a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -17,10 +17,9 @@ import (
 
 type workflowRerunFlags struct {
 	repeatFlags
-	request          api.Rerun
-	from             []string
-	since, to, until string
-	all              bool
+	request         api.Rerun
+	from, since, to string
+	all             bool
 }
 
 func workflowRerunCommand(a *app) *cobra.Command {
@@ -48,7 +47,7 @@ removed, the setup task runs again first. If --task names only teardowns, only t
   perigee workflow rerun growth/prod/report --from 2026-01-01 --task load --all --plan`,
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			start, tasks, err := f.startAndTasks(args[0], a.now())
+			start, err := f.start(args[0], a.now())
 			if err != nil {
 				return err
 			}
@@ -57,7 +56,8 @@ removed, the setup task runs again first. If --task names only teardowns, only t
 				return err
 			}
 			if start.text != "" {
-				if runs, err = runsBetween(cmd.Context(), a.output, c, job, start, f.end(), f.all); err != nil {
+				end := timeFlag{"--to", f.to}
+				if runs, err = runsBetween(cmd.Context(), a.output, c, job, start, end, f.all); err != nil {
 					return err
 				}
 			}
@@ -66,19 +66,16 @@ removed, the setup task runs again first. If --task names only teardowns, only t
 					a.printf("No run of %s in that time failed or was cancelled.\n", job)
 				})
 			}
-			f.request.Runs, f.request.From, f.request.Plan = runs, tasks, f.plan
+			f.request.Runs, f.request.Plan = runs, f.plan
 			return rerunWorkflow(cmd.Context(), a.output, c, job, f)
 		}),
 	}
 	c.Flags().StringArrayVar(&f.request.From, "task", nil,
 		"run this task again, with everything downstream of it; may be repeated")
-	c.Flags().StringArrayVar(&f.from, "from", nil,
+	c.Flags().StringVar(&f.from, "from", "",
 		"choose the runs whose interval starts at this `time` or later, such as 2026-01-01")
 	c.Flags().StringVar(&f.since, "since", "", "choose the runs whose interval started within this `duration`: 12h, 7d")
 	c.Flags().StringVar(&f.to, "to", "", "only runs whose interval starts before this `time`")
-	c.Flags().StringVar(&f.until, "until", "", "old spelling of --to")
-	must(c.Flags().MarkHidden("until"))
-	c.MarkFlagsMutuallyExclusive("to", "until")
 	c.Flags().BoolVar(&f.all, "all", false, "with --from or --since: also runs that have succeeded")
 	c.Flags().BoolVar(&f.request.IgnoreAfter, "ignore-after", false, ignoreAfterUsage)
 	f.add(c)
@@ -88,37 +85,25 @@ removed, the setup task runs again first. If --task names only teardowns, only t
 // timeFlag is a flag with a time that cannot be parsed until the schedule's zone is known.
 type timeFlag struct{ name, text string }
 
-// startAndTasks returns the start of the range of runs, if there is one, and the tasks to repeat.
-//
-// In the old spelling, --from names tasks, and goes with runs or with --since DATE. The new one has neither, so this
-// holds even for a task whose name looks like a date.
-func (f *workflowRerunFlags) startAndTasks(arg string, now time.Time) (start timeFlag, tasks []string, err error) {
+// start returns the start of the range of runs. Its text is "" if there is no range.
+func (f *workflowRerunFlags) start(arg string, now time.Time) (timeFlag, error) {
 	t, err := parseTarget(arg)
-	if err != nil {
-		return start, nil, err
-	}
-	ago, agoErr := parseAgo(f.since)
 	switch {
-	case f.to != "" && t.rest != "":
-		return start, nil, usageErrorf("--to ends a range of runs: name the workflow without a run, and add --from")
-	case agoErr == nil && len(f.from) > 0:
-		return start, nil, usageErrorf("--since and --from exclude each other: leave one out; --task names a task")
-	case agoErr == nil:
-		return timeFlag{"--since", now.Add(-ago).Format(time.RFC3339)}, f.request.From, nil
-	case f.since == "" && t.rest == "" && len(f.from) == 1:
-		if _, err := parseTime("--from", f.from[0]); err != nil {
-			return start, nil, fmt.Errorf("%w; --task names a task", err)
-		}
-		return timeFlag{"--from", f.from[0]}, f.request.From, nil
+	case err != nil:
+		return timeFlag{}, err
+	case t.rest != "" && f.from+f.since+f.to != "":
+		return timeFlag{}, usageErrorf(
+			"--from, --since and --to choose a range of runs: name the workflow without a run; --task names a task")
+	case f.since != "" && f.from != "":
+		return timeFlag{}, usageErrorf("--since and --from exclude each other: leave one out; --task names a task")
+	case f.since != "":
+		ago, err := parseAgo(f.since)
+		return timeFlag{"--since", now.Add(-ago).Format(time.RFC3339)}, err
 	}
-	return timeFlag{"--since", f.since}, slices.Concat(f.request.From, f.from), nil
-}
-
-func (f *workflowRerunFlags) end() timeFlag {
-	if f.until != "" {
-		return timeFlag{"--until", f.until}
+	if _, err := parseTime("--from", f.from); err != nil {
+		return timeFlag{}, fmt.Errorf("%w; --task names a task", err)
 	}
-	return timeFlag{"--to", f.to}
+	return timeFlag{"--from", f.from}, nil
 }
 
 // rerunWorkflow starts or plans the reruns, prints them, and waits for them if the flags say so.

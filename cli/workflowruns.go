@@ -11,10 +11,10 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-func workflowRunsCommand(a *app) *cobra.Command {
+func workflowGridCommand(a *app) *cobra.Command {
 	var limit int
 	c := &cobra.Command{
-		Use: "runs JOB", Short: "Show the latest runs of a workflow with the state of each task",
+		Use: "grid JOB", Short: "Show the latest runs of a workflow with the state of each task",
 		Args: cobra.ExactArgs(1),
 		Long: `Shows a column for each run, the newest on the right, and a row for each task. ` +
 			"`perigee run list JOB`" + ` lists

@@ -44,9 +44,9 @@ frontend shop
 func (w *World) Balance(job string) string {
 	w.Helper()
 	backends := filepath.Join(w.TempDir(), "backends.cfg")
-	w.Must("endpoints", job, "--template", "haproxy-servers", "--file", backends)
+	w.Must("endpoint", "list", job, "--template", "haproxy-servers", "--file", backends)
 	url, reload := w.StartHAProxy(job, backends)
-	keeper := w.StartCommand("endpoints", job, "--watch", "--template", "haproxy-servers", "--file", backends,
+	keeper := w.StartCommand("endpoint", "list", job, "--watch", "--template", "haproxy-servers", "--file", backends,
 		"--exec", strings.Join(reload, " "))
 	w.Cleanup(func() {
 		if w.Failed() {

@@ -56,7 +56,7 @@ func (t *task) findSibling(sidecar string) (execserver.Sibling, error) {
 	value, _ := t.siblings.Load(sidecar)
 	sibling, ok := value.(execserver.Sibling)
 	if !ok {
-		return sibling, fmt.Errorf("sidecar %s is not running: `perigee task %s` says why", sidecar, t.id)
+		return sibling, fmt.Errorf("sidecar %s is not running: `perigee task show %s` says why", sidecar, t.id)
 	}
 	return sibling, nil
 }

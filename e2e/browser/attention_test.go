@@ -30,7 +30,7 @@ sidecars: [{name: shipper, command: exit 1}]
 	require.Contains(t, build.Stderr, "1 of 3 runs")
 
 	const failure = "1 run of b1 failed: test=login"
-	for _, args := range [][]string{{"status"}, {"status", "--cluster"}, {"status", tests}, {"jobs", "--attention"}} {
+	for _, args := range [][]string{{"status"}, {"status", "--cluster"}, {"status", tests}, {"job", "list", "--attention"}} {
 		require.Contains(t, w.Must(args...), failure, args)
 	}
 	b := chromium.NewTab(t, w.URL)
@@ -60,5 +60,5 @@ sidecars: [{name: shipper, command: exit 1}]
 	w.Must("deploy", w.JobFile("tests", testsFile+"exit 0\n"))
 	w.Must("rerun", tests, "--group", "b1", "--wait")
 	require.NotContains(t, w.Must("status"), failure)
-	require.Regexp(t, `batch +succeeded`, w.Must("jobs", tests))
+	require.Regexp(t, `batch +succeeded`, w.Must("job", "list", tests))
 }

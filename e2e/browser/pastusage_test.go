@@ -76,7 +76,7 @@ func TestUsage_OfShortRuns(t *testing.T) {
 	require.Less(t, resized.Spec.Resources.Memory, 128*api.MiB)
 	w.Must("run", "--wait", job)
 
-	w.Must("remove", "--yes", job)
+	w.Must("job", "remove", "--yes", job)
 	require.Contains(t, w.Must("usage", "--team", w.Team), job+" (removed)")
 	w.Must("usage", "--team", w.Team, "--from", "2020-01-01", "--to", "2020-02-01")
 	w.Must("usage", job, "--from", "2020-01-01", "--to", "2020-02-01")

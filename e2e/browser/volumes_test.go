@@ -31,9 +31,9 @@ volumes: [{name: data, path: data, size: 1GiB}]
 	old := page.Items[0]
 	require.Contains(t, w.Must("volume", "show", old.ID), "1GiB, on the root disk")
 
-	drain := w.CLI("agents", "drain", old.Host, "--reason", "old disk", "--detach")
+	drain := w.CLI("agent", "drain", old.Host, "--reason", "old disk", "--detach")
 	require.Contains(t, drain.Stderr, old.Describe()+" cannot move")
-	require.Contains(t, w.Must("agents", old.Host), "perigee volume abandon "+old.ID)
+	require.Contains(t, w.Must("agent", "show", old.Host), "perigee volume abandon "+old.ID)
 	require.Contains(t, w.CLI("volume", "abandon", old.ID).Stderr, "Pass --yes")
 	require.Contains(t, w.CLI("volume", "remove", old.ID, "--yes").Stderr, job+" needs volume")
 
@@ -52,11 +52,11 @@ volumes: [{name: data, path: data, size: 1GiB}]
 	submit("abandon", job, "abandoned by")
 	require.NotContains(t, w.AwaitOnePerHost(job, 1), old.Host)
 
-	w.Must("agents", "activate", old.Host)
-	require.NotContains(t, w.Must("agents", "idle", "-o", "json"), `"host": "`+old.Host+`"`)
+	w.Must("agent", "activate", old.Host)
+	require.NotContains(t, w.Must("agent", "idle", "-o", "json"), `"host": "`+old.Host+`"`)
 	submit("remove", job, "is being removed")
 	w.Await(job, "the machine is idle", func() bool {
-		return strings.Contains(w.Must("agents", "idle", "-o", "json"), `"host": "`+old.Host+`"`)
+		return strings.Contains(w.Must("agent", "idle", "-o", "json"), `"host": "`+old.Host+`"`)
 	})
 	require.NotContains(t, w.Must("volume", "list", job), old.ID)
 }

@@ -33,7 +33,7 @@ func TestExamples(t *testing.T) {
 		w.Helper()
 		w.Must(append([]string{"deploy", "--yes", filepath.Join(examples, file)}, flags...)...)
 		for _, job := range jobs {
-			w.Cleanup(func() { w.Must("remove", "--yes", job) })
+			w.Cleanup(func() { w.Must("job", "remove", "--yes", job) })
 		}
 	}
 

@@ -101,7 +101,7 @@ func browserShowsTheOverlay(w *e2e.World, imageLines string) {
 	(&containerWorld{World: w}).storeKey()
 	job, task := startBrowsed(w, imageLines+browsedJob(w)+"secrets: {tls.key: {from: tls#key, file: true}}\n")
 	require.Len(w, fileNames(w, task.ID, "lib"), 150)
-	require.Regexp(w, `(?m)^fetch +\S+ +overlay, (not )?cached\nsetup +\S+ so far`, w.Must("task", task.ID))
+	require.Regexp(w, `(?m)^fetch +\S+ +overlay, (not )?cached\nsetup +\S+ so far`, w.Must("task", "show", task.ID))
 	require.Regexp(w, `artifacts +overlay\n`, w.Must("agent", "show", task.Agent))
 
 	require.NoError(w, os.WriteFile(filepath.Join(task.Sandbox, "start"), []byte("go"), 0o644))

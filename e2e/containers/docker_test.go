@@ -69,7 +69,7 @@ func TestDocker_PrivateRegistry(t *testing.T) {
 
 	image.Env = []string{"WARM=1"}
 	name, digest := r.Push("warm:1", image)
-	require.Contains(t, w.Must("images", "warm", name), ", in Docker")
+	require.Contains(t, w.Must("image", "warm", name), ", in Docker")
 	_, err := engine.Docker("image", "inspect", r.Address+"/warm@"+digest)
 	require.NoError(t, err)
 }

@@ -68,7 +68,7 @@ outputs: [report]
 			return
 		}
 		require.Equal(w, "hook: failed, ran out of memory\n", w.Must("logs", task.ID, "--process", "notify"))
-		require.Equal(w, "so far\n", w.Must("outputs", task.ID, "report", "--to", "-"))
+		require.Equal(w, "so far\n", w.Must("output", "download", task.ID, "report", "--to", "-"))
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/stretchr/testify/require"
 
@@ -71,11 +70,11 @@ func formatsWithoutTheirRegistry(w *e2e.World) {
 		file := mesosBatchFile(w, name, origin.PushBuilt(name+":1", image), "")
 		require.Contains(w, w.CLI("plan", file).Stdout, "copies "+origin.Address+"/"+name+":1@")
 		w.Must("deploy", file)
-		require.Regexp(w, `mirror +\S+/perigee/team-\S+ for main`, w.Must("deploys", w.JobName(name), "1"))
+		require.Regexp(w, `mirror +\S+/perigee/team-\S+ for main`, w.Must("deploy", "show", w.JobName(name), "1"))
 	}
 	w.Must("deploy", mesosBatchFile(w, "guest", origin.Address+"/oci:1", "command: cat up\nsidecars: [{name: a, "+
 		"image: '"+origin.PushBuilt("guest:1", guest.Build(w))+"', command: cat /word > up, on_exit: next}]"))
-	w.Must("images", "warm", origin.Address+"/zstd:1")
+	w.Must("image", "warm", origin.Address+"/zstd:1")
 	origin.Intercept(registrytest.HangUp)
 	for _, name := range []string{"oci", "zstd", "repeated", "guest"} {
 		require.Equal(w, name+"\n", w.Must("run", w.JobName(name), "--logs"))
@@ -92,13 +91,13 @@ func replacedLayer(direct, mirrored *e2e.World) {
 		return genuine, replaced
 	}
 	genuine, replaced := push()
-	direct.Must("images", "warm", replaced)
+	direct.Must("image", "warm", replaced)
 	require.Equal(direct, "replaced\n", direct.RunOutput("unverified", "containerizer: mesos\nimage: "+genuine),
 		"docs/operators/signatures.md says that Mesos verifies no layers")
 
 	genuine, replaced = push()
 	file := mesosBatchFile(mirrored, "bad", replaced, "")
-	for _, args := range [][]string{{"images", "warm", replaced}, {"deploy", file}} {
+	for _, args := range [][]string{{"image", "warm", replaced}, {"deploy", file}} {
 		r := mirrored.CLI(args...)
 		require.Equal(mirrored, 5, r.Code, r.Stderr)
 		require.Contains(mirrored, r.Stderr, "does not match its digest")

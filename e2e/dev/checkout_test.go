@@ -46,13 +46,13 @@ func TestDev_RedeploysBelowAPrivateDirectory(t *testing.T) {
 	w, _, checkout := startDevInCheckout(t, `umask 077; exec "$@"`)
 	file := filepath.Join(checkout, "examples/hello.yaml")
 	w.Must("deploy", file)
-	require.NotContains(t, w.Must("deploys", "web/devel/hello"), "\n2 ", "the file is unchanged")
+	require.NotContains(t, w.Must("deploy", "list", "web/devel/hello"), "\n2 ", "the file is unchanged")
 
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file, append(text, "env: {VERSION: two}\n"...), 0o600))
 	w.Must("deploy", file)
-	require.Regexp(t, `(?m)^2 .*succeeded`, w.Must("deploys", "web/devel/hello"))
+	require.Regexp(t, `(?m)^2 .*succeeded`, w.Must("deploy", "list", "web/devel/hello"))
 
 	if os.Geteuid() != 0 {
 		return // tasks run as this user

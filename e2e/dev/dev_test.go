@@ -82,7 +82,7 @@ func TestDev(t *testing.T) {
 	dev, second := startDev(t, dir, listen, ports)
 	require.Equal(t, url, second)
 	w.Witness.Open("after")
-	w.Await(long, "both runs succeed", func() bool { return strings.Count(w.Must("runs", long), "succeeded") == 2 })
+	w.Await(long, "both runs succeed", func() bool { return strings.Count(w.Must("run", "list", long), "succeeded") == 2 })
 	w.AwaitReady(web, 2)
 	w.AwaitReady("web/devel/hello", 2)
 	for _, n := range instances {
@@ -93,8 +93,8 @@ func TestDev(t *testing.T) {
 	require.Len(t, w.Witness.ReportsOf("start"), 2)
 	require.Len(t, w.Witness.ReportsOf("begin"), 2)
 	require.Len(t, w.Witness.ReportsOf("end"), 2)
-	require.Contains(t, w.Must("deploys", "web/devel/hello"), "example of perigee dev")
-	require.NotContains(t, w.Must("deploys", "web/devel/hello"), "\n2 ")
+	require.Contains(t, w.Must("deploy", "list", "web/devel/hello"), "example of perigee dev")
+	require.NotContains(t, w.Must("deploy", "list", "web/devel/hello"), "\n2 ")
 
 	// An instance killed after the restart is replaced as usual.
 	require.NoError(t, syscall.Kill(instances[0].PID, syscall.SIGKILL))
@@ -140,20 +140,20 @@ func TestDev_OneBinary(t *testing.T) {
 	require.Equal(t, "the sum of 1 to 10 is 55\n", w.Must("run", "web/devel/sum", "--param", "to=10", "--logs"))
 
 	// While a machine is drained, its service always keeps all its instances.
-	drained := w.CLI("agents", "drain", "--where", "rack=r1", "--reason", "new kernel")
+	drained := w.CLI("agent", "drain", "--where", "rack=r1", "--reason", "new kernel")
 	require.Zero(t, drained.Code, drained.Stderr)
 	require.Contains(t, drained.Stderr, "127.0.0.1 is empty and can be switched off")
-	require.Regexp(t, `no new tasks: drained by \S+: new kernel`, w.Must("agents"))
+	require.Regexp(t, `no new tasks: drained by \S+: new kernel`, w.Must("agent", "list"))
 	require.NotContains(t, w.Must("status", "web/devel/hello"), "127.0.0.1")
 	require.Contains(t, w.Must("status"), "2/2 ready")
-	require.Equal(t, "127.0.0.1 is active.\n", w.Must("agents", "activate", "127.0.0.1"))
-	require.NotContains(t, w.Must("agents"), "no new tasks")
+	require.Equal(t, "127.0.0.1 is active.\n", w.Must("agent", "activate", "127.0.0.1"))
+	require.NotContains(t, w.Must("agent", "list"), "no new tasks")
 
 	// Without capacity elsewhere, tasks stay. Activating the machines ends the wait for the drain.
 	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
-	waits := w.StartCommand(append([]string{"agents", "drain"}, hosts...)...)
+	waits := w.StartCommand(append([]string{"agent", "drain"}, hosts...)...)
 	w.AwaitLine(waits, " has ")
-	w.Must(append([]string{"agents", "activate"}, hosts...)...)
+	w.Must(append([]string{"agent", "activate"}, hosts...)...)
 	w.AwaitLine(waits, " was activated before its tasks had left")
 	require.NoError(t, dev.End(w.Ctx, syscall.SIGINT))
 	require.Zero(t, dev.Cmd.ProcessState.ExitCode())

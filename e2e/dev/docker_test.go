@@ -113,7 +113,7 @@ resources: {cpus: 0.1, memory: 32MiB}
 	first := w.Must("run", job, "--logs")
 	require.Contains(d, first, "has 6 letters")
 	require.Equal(d, first, w.Must("run", job, "--logs"), "the second run uses the warm container")
-	require.Equal(d, "done\n", w.Must("outputs", w.AllTasks(job)[0].ID, "result", "--to", "-"))
+	require.Equal(d, "done\n", w.Must("output", "download", w.AllTasks(job)[0].ID, "result", "--to", "-"))
 }
 
 // checkBridge checks that the APIs without authentication are not served on the bridge.

@@ -24,7 +24,7 @@ resources: {cpus: 0.05, memory: 16MiB}
 `)), "succeeded")
 	require.Equal(w, "7 and x in "+job+", attempt 1\n", w.Must("run", job, "--param", "a=007", "--logs"))
 	require.Contains(w, w.Must("run", job, "-p", "a=1", "-p", "b=y", "--wait", "--count", "5"), "succeeded")
-	require.Equal(w, 6, strings.Count(w.Must("runs", job), "succeeded"))
+	require.Equal(w, 6, strings.Count(w.Must("run", "list", job), "succeeded"))
 	require.Contains(w, w.Must("logs", job), "1 and y")
 
 	for _, bad := range []struct{ args, wantText string }{
@@ -37,7 +37,7 @@ resources: {cpus: 0.05, memory: 16MiB}
 		require.Equal(w, 3, r.Code, bad.args)
 		require.Contains(w, r.Stderr, bad.wantText, bad.args)
 	}
-	require.Equal(w, 6, strings.Count(w.Must("runs", job), "succeeded"), "a rejected run started")
+	require.Equal(w, 6, strings.Count(w.Must("run", "list", job), "succeeded"), "a rejected run started")
 }
 
 func runIsRetried(w *e2e.World) {

@@ -43,10 +43,10 @@ func serviceDeployedFromFile(w *e2e.World) {
 		}
 	}
 	require.Contains(w, w.Must("status", job), "2/2 ready")
-	require.Contains(w, w.Must("jobs", "--team", w.Team), job)
-	require.Contains(w, w.Must("deploys", job), "first")
+	require.Contains(w, w.Must("job", "list", "--team", w.Team), job)
+	require.Contains(w, w.Must("deploy", "list", job), "first")
 	require.Contains(w, w.Must("explain", job), "No task is waiting or failing.")
-	require.Contains(w, w.Must("task", job+"/1"), "healthy")
+	require.Contains(w, w.Must("task", "show", job+"/1"), "healthy")
 	require.Contains(w, w.Must("deploy", w.JobFile("web", e2e.Service)), "Nothing to change")
 
 	logs := w.Must("logs", job)
@@ -99,10 +99,10 @@ func scalePauseResumeRemove(w *e2e.World) {
 	w.Witness.Await("stop", 4)
 	w.AwaitReady(job, 1)
 
-	rejected := w.CLI("remove", job)
+	rejected := w.CLI("job", "remove", job)
 	require.Equal(w, 2, rejected.Code, rejected.Stderr)
 	require.Contains(w, rejected.Stderr, "--yes")
-	w.Must("remove", job, "--yes")
+	w.Must("job", "remove", job, "--yes")
 	w.Await(job, "the job is gone", func() bool { return w.CLI("status", job).Code == 4 })
 	for _, n := range w.Witness.ReportsOf("start") {
 		require.False(w, program.IsAlive(n.PID), "task %s lives on", n.Task)

@@ -48,7 +48,7 @@ func sidecarsAndHooks(w *e2e.World) {
 			return true // clusterd 0.9.0 on cgroups v1
 		}
 		return regexp.MustCompile(`main +running +- +0\.\d+ +[0-9.]+\wiB(.|\n)*proxy +running +- +0\.\d+ +[0-9.]+\wiB`).
-			MatchString(w.Must("task", task.ID))
+			MatchString(w.Must("task", "show", task.ID))
 	})
 
 	for path, shows := range map[string]string{
@@ -68,7 +68,7 @@ func sidecarsAndHooks(w *e2e.World) {
 		`^exited with status 3 after \S+; hook upload: exited with status 1 after \S+; its last line on stderr: no bucket$`, failed.Message)
 	require.Equal(w, "failed 3\nmain found proxy\n", w.Must("logs", task.ID, "--process", "collect"))
 	require.Regexp(w, `(?s)proxy +stopped.*collect +finished.*upload +failed .*exited with status 1 .*no bucket`,
-		w.Must("task", task.ID))
+		w.Must("task", "show", task.ID))
 	whole, err := w.Task(w.Ctx, task.ID)
 	require.NoError(w, err)
 	var states []string

@@ -98,7 +98,7 @@ func startSingularity(t *testing.T) *e2e.World {
 	s := e2e.Shared.OwnScheduler(t, "singularity", "--singularity-enabled")
 	w := e2e.NewWorld(t, s.URL)
 	w.Await("", "the agents are known, whose racks a deploy's translation depends on", func() bool {
-		return strings.Contains(w.Must("agents"), "r3")
+		return strings.Contains(w.Must("agent", "list"), "r3")
 	})
 	return w
 }

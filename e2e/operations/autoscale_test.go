@@ -40,7 +40,7 @@ resources: {cpus: 3, memory: 64MiB}
 	require.Regexp(t, `(?s)^4 tasks are waiting, .* 4 more machines with 4\.00 cpus.*`+job+`.* helps.*build-1`,
 		w.Must("queue"))
 	require.Regexp(t, `^would add [2-6] machines\n$`, step(""))
-	require.Contains(t, w.Must("agents", "idle"), "No agent can be spared.")
+	require.Contains(t, w.Must("agent", "idle"), "No agent can be spared.")
 
 	page, err := w.Runs(w.Ctx, job, client.RunFilter{})
 	require.NoError(t, err)
@@ -52,7 +52,7 @@ resources: {cpus: 3, memory: 64MiB}
 		return err == nil && len(idle.Items) > 0 && idle.Items[0].Tasks == 0
 	})
 	require.Regexp(t, `^would remove \S+\n$`, step(""))
-	require.NotContains(t, w.Must("agents", "--held"), "autoscale", "a dry run changes nothing")
+	require.NotContains(t, w.Must("agent", "list", "--held"), "autoscale", "a dry run changes nothing")
 
 	readme, err := os.ReadFile("../../examples/autoscale/README.md")
 	require.NoError(t, err)
@@ -60,5 +60,5 @@ resources: {cpus: 3, memory: 64MiB}
 	cloud := filepath.Join(t.TempDir(), "cloud.sh")
 	require.NoError(t, os.WriteFile(cloud, bytes.ReplaceAll(functions, []byte("my-cloud"), []byte("echo")), 0o600))
 	require.Regexp(t, `\nstop \S+\n$`, step(cloud))
-	require.Contains(t, w.Must("agents", "--held"), "autoscale")
+	require.Contains(t, w.Must("agent", "list", "--held"), "autoscale")
 }

@@ -56,11 +56,11 @@ func TestDocs_Maintenance(t *testing.T) {
 	w.Await(w.JobName("report"), "it runs", func() bool { return w.GetJob(w.JobName("report")).Tasks.Running == 1 })
 	p.Try(0, "agent drain 127.0.0.1 --detach")
 	w.Await(job, "only the run is left", func() bool {
-		return strings.Contains(w.Must("agents", "127.0.0.1"), "1 task left")
+		return strings.Contains(w.Must("agent", "show", "127.0.0.1"), "1 task left")
 	})
 	p.RequireOnPage(p.Run(0, "agent show 127.0.0.1"), "runs until it ends")
 	p.Try(0, "agent drain 127.0.0.1 --deadline 1s")
-	w.Must("remove", "--yes", w.JobName("report")) // otherwise it would run there again
+	w.Must("job", "remove", "--yes", w.JobName("report")) // otherwise it would run there again
 	p.Try(0, "agent activate 127.0.0.1")
 
 	script := shellScript.FindStringSubmatch(p.Text)
@@ -76,5 +76,5 @@ func TestDocs_Maintenance(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "reinstalled 127.0.0.1")
 	require.Contains(t, string(out), "reinstalled 127.0.0.2")
-	require.NotContains(t, w.Must("agents"), "no new tasks")
+	require.NotContains(t, w.Must("agent", "list"), "no new tasks")
 }

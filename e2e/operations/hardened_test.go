@@ -75,7 +75,7 @@ func TestHardenedCluster(t *testing.T) {
 		}},
 		{Name: "Exec", Test: func(w *e2e.World) { commands(w, "") }},
 		{Name: "WarmImage", Test: func(w *e2e.World) {
-			require.Equal(w, 2, strings.Count(w.Must("images", "warm", image), "  ready after "))
+			require.Equal(w, 2, strings.Count(w.Must("image", "warm", image), "  ready after "))
 		}},
 		{Name: "ExecInAnImage", Test: func(w *e2e.World) { commands(w, "image: "+image+"\n") }},
 		{Name: "SidecarInAnImage", Test: func(w *e2e.World) {
@@ -90,8 +90,8 @@ func TestHardenedCluster(t *testing.T) {
 		{Name: "DrainAndMaintenance", Test: func(w *e2e.World) {
 			job := serves(w, "")
 			first := w.AllTasks(job)[0]
-			w.Must("agents", "drain", first.Host, "--reason", "new kernel")
-			w.Must("agents", "activate", first.Host)
+			w.Must("agent", "drain", first.Host, "--reason", "new kernel")
+			w.Must("agent", "activate", first.Host)
 			o := &operators{w, c}
 			second := o.tasksOn("", job)[0]
 			require.NotEqual(w, first.Host, second.Host)

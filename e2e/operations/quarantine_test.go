@@ -60,7 +60,7 @@ func TestQuarantine_AfterTheLeaderDiedInAStep(t *testing.T) {
 	listen := strings.TrimPrefix(s.URL, "http://")
 	require.NoError(t, s.Start(w.Ctx, listen))
 
-	require.Regexp(t, suspect+` +job .* the leader died\n$`, w.Must("quarantine"))
+	require.Regexp(t, suspect+` +job .* the leader died\n$`, w.Must("quarantine", "list"))
 	doctor := func() string {
 		return w.CLI("doctor", "--no-agents", "--config", os.DevNull, "--mesos-master", e2e.Shared.Master,
 			"--api-listen", listen,
@@ -81,7 +81,7 @@ func TestQuarantine_AfterTheLeaderDiedInAStep(t *testing.T) {
 	require.Subset(t, processes(other, 3), others)
 	require.Equal(t, suspects, w.Processes(suspect))
 
-	require.Contains(t, w.Must("quarantine", "release", suspect), suspect+" is released")
+	require.Contains(t, w.Must("quarantine", "remove", suspect), suspect+" is released")
 	require.Equal(t, ended, w.AwaitFailure(suspect).ID)
 	w.AwaitReady(suspect, 2)
 	require.Subset(t, processes(suspect, 2), suspects)

@@ -233,7 +233,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 	}
 	require.Equal(t, pids, w.Processes(kept), "its processes are the same")
 	require.NotEqual(t, 0, w.CLI("status", added).Code, "the backup does not know it")
-	require.Contains(t, w.Must("events", "--type", "scheduler.*"), "settled")
+	require.Contains(t, w.Must("event", "list", "--type", "scheduler.*"), "settled")
 }
 
 func missingOf(now map[string]string, ids []string) (there []string) {

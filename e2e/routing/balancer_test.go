@@ -194,7 +194,7 @@ func TestBalancer(t *testing.T) {
 	users.AwaitOnly("v4")
 	users.RequireNoErrors()
 
-	w.Must("remove", job, "--yes")
+	w.Must("job", "remove", job, "--yes")
 	w.Await(job, "the load balancer has nothing of it", func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()

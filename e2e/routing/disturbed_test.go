@@ -58,7 +58,7 @@ func (s strategy) disturb(w *e2e.World) {
 	serving, err := w.Endpoints(w.Ctx, job)
 	require.NoError(w, err)
 	host := serving.Endpoints[1].Host // beside the stuck task, unless the job stops first
-	w.Must("agents", "drain", host, "--reason", "new kernel")
+	w.Must("agent", "drain", host, "--reason", "new kernel")
 	left, err := w.Tasks(w.Ctx, client.TaskFilter{Host: host})
 	require.NoError(w, err)
 	require.Empty(w, left.Items)

@@ -128,7 +128,7 @@ func TestDocs_Nginx(t *testing.T) {
 	nginxProgram := testenv.Program(t, "nginx")
 	w, job := deployStrictShop(t)
 	dir, at := t.TempDir(), testport.Address(w)
-	w.Must("endpoints", job, "--template", "nginx", "--file", filepath.Join(dir, "upstreams.conf"))
+	w.Must("endpoint", "list", job, "--template", "nginx", "--file", filepath.Join(dir, "upstreams.conf"))
 	config := filepath.Join(dir, "nginx.conf")
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, e2e.NginxConfig, dir, nginxServer(w, job, at)), 0o644))
 	startRouter(w, dir, nginxProgram, "-p", dir, "-e", "stderr", "-c", config)
@@ -140,7 +140,7 @@ func TestDocs_Nginx(t *testing.T) {
 func TestDocs_Envoy(t *testing.T) {
 	w, job := deployStrictShop(t)
 	dir := t.TempDir()
-	w.Must("endpoints", job, "--port", "http", "--template", "envoy",
+	w.Must("endpoint", "list", job, "--port", "http", "--template", "envoy",
 		"--file", filepath.Join(dir, "{team}_{stage}_{name}_{port}.json"))
 	endpoints, config := filepath.Join(dir, e2e.Backend(job)+".json"), filepath.Join(dir, "envoy.yaml")
 	text := routingConfig(w, "Envoy", "yaml", 0, "/var/lib/envoy/web_prod_shop_http.json", endpoints)

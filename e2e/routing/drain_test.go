@@ -33,9 +33,9 @@ func TestDrain_RackDuringADeployLosesNoRequest(t *testing.T) {
 		"update: {strategy: canary, steps: [{instances: 2, manual: true}], ", 1)
 	w.Must("deploy", "--detach", w.JobFile("shop", halfway+"spread: rack\n"))
 	w.AwaitPhase(shopJob, 2, api.PhasePromotion, 1)
-	w.Must("agents", "drain", "rack=r1", "--reason", "new switch", "--detach")
+	w.Must("agent", "drain", "rack=r1", "--reason", "new switch", "--detach")
 	w.Must("promote", shopJob)
-	drained := w.CLI("agents", "drain", "rack=r1", "--reason", "new switch")
+	drained := w.CLI("agent", "drain", "rack=r1", "--reason", "new switch")
 	require.Zero(t, drained.Code, drained.Stdout+drained.Stderr)
 	for _, host := range []string{"127.0.0.1", "127.0.0.2"} {
 		require.Contains(t, drained.Stderr, host+" is empty and can be switched off")

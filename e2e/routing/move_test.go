@@ -96,7 +96,7 @@ func (o *oldScheduler) migrate(name, file string, between func(ofPerigee int)) {
 	o.Must("pause", job)
 	o.AwaitReady(job, 0)
 	o.users.AwaitNone("v1")
-	o.Must("remove", job, "--yes")
+	o.Must("job", "remove", job, "--yes")
 	for _, i := range o.running {
 		o.users.AwaitSome(i.name)
 	}
@@ -261,5 +261,5 @@ func TestMove_Singularity(t *testing.T) {
 			return len(s.upstreams()) == len(s.running)+ofPerigee
 		})
 	})
-	require.Contains(t, w.Must("events", "--type", "job.balancer_lost"), w.JobName("shop"))
+	require.Contains(t, w.Must("event", "list", "--type", "job.balancer_lost"), w.JobName("shop"))
 }

@@ -53,7 +53,7 @@ func TestCutOffMaster(t *testing.T) {
 
 	w.signalAgents(syscall.SIGSTOP)
 	w.Await(job, "all tasks are being replaced", func() bool { return w.GetJob(job).Tasks.Pending == len(before) })
-	require.Equal(t, len(before), strings.Count(w.Must("endpoints", job), "(unconfirmed)"))
+	require.Equal(t, len(before), strings.Count(w.Must("endpoint", "list", job), "(unconfirmed)"))
 	require.Contains(t, w.Must("explain", job), "check the network of the Mesos master")
 	users := w.StartLoad(url)
 	users.AwaitOnly("v1")

@@ -32,7 +32,7 @@ func balanceByNginx(w *e2e.World, job string) string {
 	config, upstreams := filepath.Join(dir, "nginx.conf"), filepath.Join(dir, "upstreams.conf")
 	require.NoError(w,
 		os.WriteFile(config, fmt.Appendf(nil, e2e.NginxConfig, dir, nginxServer(w, job, address)), 0o644))
-	w.Must("endpoints", job, "--template", "nginx", "--file", upstreams)
+	w.Must("endpoint", "list", job, "--template", "nginx", "--file", upstreams)
 	p, err := program.StartDetached(dir, "nginx", exec.Command(nginxProgram, "-p", dir, "-e", "stderr", "-c", config))
 	require.NoError(w, err)
 	var keeper *program.Lines
@@ -51,7 +51,7 @@ func balanceByNginx(w *e2e.World, job string) string {
 		}
 		return err == nil
 	}, e2e.Timeout, 5*time.Millisecond, "nginx listens")
-	keeper = w.StartCommand("endpoints", job, "--port", "http", "--watch", "--template", "nginx", "--file", upstreams,
+	keeper = w.StartCommand("endpoint", "list", job, "--port", "http", "--watch", "--template", "nginx", "--file", upstreams,
 		"--exec", fmt.Sprintf("kill -HUP %d", p.Cmd.Process.Pid))
 	return "http://" + address
 }
@@ -166,13 +166,13 @@ func TestRouters_KeepRemovedBackends(t *testing.T) {
 	job, upstreams := w.JobName("shop"), filepath.Join(t.TempDir(), "upstreams.conf")
 	write := func() (output string) {
 		t.Helper()
-		r := w.CLI("endpoints", w.Team+"/*/*", job, "--template", "nginx", "--file", upstreams)
+		r := w.CLI("endpoint", "list", w.Team+"/*/*", job, "--template", "nginx", "--file", upstreams)
 		require.Zero(t, r.Code, r.Stderr)
 		return r.Stderr
 	}
 	w.Must("deploy", w.JobFile("shop", e2e.Shop))
 	require.Empty(t, write())
-	w.Must("remove", job, "--yes")
+	w.Must("job", "remove", job, "--yes")
 	w.Await(job, "it is removed", func() bool { return strings.Contains(write(), job+" is gone") })
 	text, err := os.ReadFile(upstreams)
 	require.NoError(t, err)

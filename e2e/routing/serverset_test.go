@@ -165,7 +165,7 @@ func TestServerSet_PrometheusFindsInstances(t *testing.T) {
 	a.awaitSet(job)
 	a.awaitScraped(prometheus, job, endpoints())
 
-	a.Must("remove", job, "--yes")
+	a.Must("job", "remove", job, "--yes")
 	require.Eventually(t, func() bool {
 		_, _, err := a.reader.Members("/services")
 		return err != nil

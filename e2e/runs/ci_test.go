@@ -44,7 +44,7 @@ func TestExample_CI(t *testing.T) {
 	code, output := run("", "demo", repository, "50")
 	require.Zero(t, code, output)
 	t.Cleanup(func() {
-		w.CLI("remove", job, "--yes")
+		w.CLI("job", "remove", job, "--yes")
 		w.CLI("quota", "remove", "ci")
 	})
 

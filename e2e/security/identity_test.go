@@ -113,7 +113,7 @@ func TestIdentity_Vault(t *testing.T) {
 
 	w.Must("identity", "key", "create")
 	w.Must("identity", "export", site.dir)
-	w.Await("", "the key is rotated", func() bool { return strings.Contains(w.Must("identity"), "retired") })
+	w.Await("", "the key is rotated", func() bool { return strings.Contains(w.Must("identity", "show"), "retired") })
 	require.Equal(t, "correct-horse\n", w.Must("run", w.JobName("reader"), "--logs"))
 	require.Contains(t, logIn(own), "client_token", "tokens of the retired key stay valid")
 	w.Await(other.JobName("reader"), "a team without a role waits", func() bool {
@@ -168,7 +168,7 @@ tasks:
 
 	w.Must("deploy", filepath.Join(e2e.Built.Examples, "identity.yaml"))
 	require.Regexp(t, `^\{.*"sub":"web/devel/identity".*\}\n$`, w.Must("run", "web/devel/identity", "--logs"))
-	w.Must("remove", "--yes", "web/devel/identity")
+	w.Must("job", "remove", "--yes", "web/devel/identity")
 }
 
 func TestIdentity_InImages(t *testing.T) {

@@ -49,7 +49,7 @@ resources: {cpus: 0.05, memory: 16MiB}
 	w.Must("run", w.JobName("plain"))
 	w.Await(w.JobName("plain"), "the task says what it waits for", func() bool {
 		found := w.AllTasks(w.JobName("plain"))
-		return len(found) == 1 && strings.Contains(w.Must("task", found[0].ID),
+		return len(found) == 1 && strings.Contains(w.Must("task", "show", found[0].ID),
 			"waits for its secrets: team "+w.Team+" has no login for Vault")
 	})
 	role, secret := vault.Role("shop", time.Minute, time.Hour, "secret/data/shop")

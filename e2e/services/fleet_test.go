@@ -33,7 +33,7 @@ func TestFleet_Example(t *testing.T) {
 	out := w.Must("deploy", filepath.Join(e2e.Built.Examples, "fleet/jobs"), "--independent", "--stage", "devel",
 		"--set", "githash=9f86d08")
 	for _, name := range []string{"api", "worker-pings", "worker-sessions"} {
-		t.Cleanup(func() { w.Must("remove", "--yes", "analytics/devel/"+name) })
+		t.Cleanup(func() { w.Must("job", "remove", "--yes", "analytics/devel/"+name) })
 	}
 	require.Contains(t, out, "3 files: 3 deployed.")
 	w.AwaitLine(w.StartCommand("logs", "--follow", "analytics/devel/worker-pings"), "build 9f86d08 reads 100 messages")

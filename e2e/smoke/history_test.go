@@ -28,32 +28,32 @@ resources: {cpus: 0.05, memory: 16MiB}
 	failed := page.Items[0]
 	task, err := w.Task(w.Ctx, failed.Task)
 	require.NoError(t, err)
-	w.Must("remove", job, "--yes")
+	w.Must("job", "remove", job, "--yes")
 	w.Await(job, "history has it all", func() bool {
-		return strings.Contains(w.Must("history", "events", "--job", job, "--type", "job.removed"), "job removed")
+		return strings.Contains(w.Must("history", "event", "list", "--job", job, "--type", "job.removed"), "job removed")
 	})
 
-	listed := w.Must("history", "tasks", "--job", job, "--since", "1h")
+	listed := w.Must("history", "task", "list", "--job", job, "--since", "1h")
 	require.Equal(t, 3, strings.Count(listed, "\n"), "a header and two tasks:\n%s", listed)
-	require.Contains(t, w.Must("history", "tasks", "--agent", task.Host, "--job", job, "--since", "1h"), failed.Task)
-	require.Contains(t, w.Must("history", "tasks", "--team", w.Team, "--state", "failed", "--text", "no route db7"),
+	require.Contains(t, w.Must("history", "task", "list", "--agent", task.Host, "--job", job, "--since", "1h"), failed.Task)
+	require.Contains(t, w.Must("history", "task", "list", "--team", w.Team, "--state", "failed", "--text", "no route db7"),
 		failed.Task)
-	require.Contains(t, w.Must("history", "tasks", "--team", w.Team, "--text", "no such words"),
+	require.Contains(t, w.Must("history", "task", "list", "--team", w.Team, "--text", "no such words"),
 		"No matching task in history.")
-	require.Contains(t, w.Must("history", "tasks", "--job", job, "--to", "2020-01-01"), "No matching task in history.")
-	require.Contains(t, w.Must("history", "task", failed.Task), "exited with status 1")
-	require.Contains(t, w.Must("task", failed.Task), "exited with status 1", "where it always was, too")
-	runs := w.Must("history", "runs", "--param", "day=2026-11-20", "--team", w.Team)
+	require.Contains(t, w.Must("history", "task", "list", "--job", job, "--to", "2020-01-01"), "No matching task in history.")
+	require.Contains(t, w.Must("history", "task", "show", failed.Task), "exited with status 1")
+	require.Contains(t, w.Must("task", "show", failed.Task), "exited with status 1", "where it always was, too")
+	runs := w.Must("history", "run", "list", "--param", "day=2026-11-20", "--team", w.Team)
 	require.Contains(t, runs, failed.ID)
 	require.Equal(t, 2, strings.Count(runs, "\n"))
-	one := w.Must("history", "run", job+"/"+failed.ID)
+	one := w.Must("history", "run", "show", job+"/"+failed.ID)
 	require.Contains(t, one, "day=2026-11-20")
 	require.Contains(t, one, failed.Task)
-	require.Contains(t, w.Must("history", "deploys", "--team", w.Team, "--text", "first kind"), "the first of its kind")
-	require.Contains(t, w.Must("history", "deploy", job, "1"), `"kind": "batch"`)
-	require.Contains(t, w.Must("history"), "sqlite")
+	require.Contains(t, w.Must("history", "deploy", "list", "--team", w.Team, "--text", "first kind"), "the first of its kind")
+	require.Contains(t, w.Must("history", "deploy", "show", job, "1"), `"kind": "batch"`)
+	require.Contains(t, w.Must("history", "show"), "sqlite")
 
-	limited := w.CLI("history", "tasks", "--team", w.Team, "-n", "1")
+	limited := w.CLI("history", "task", "list", "--team", w.Team, "-n", "1")
 	require.Contains(t, limited.Stderr, "there are more")
 	for _, bad := range []struct{ args, wantText string }{
 		{"tasks --since soon", "write it as 30m, 3h or 7d"},

@@ -86,7 +86,7 @@ func TestScheduler_KilledWhileRunsAreAtWork(t *testing.T) {
 	w.Must("run", job, "-p", "gate=during")
 	w.Witness.Open("after")
 	w.Await(job, "all runs succeed", func() bool {
-		return strings.Count(w.Must("runs", job), "succeeded") == 3
+		return strings.Count(w.Must("run", "list", job), "succeeded") == 3
 	})
 	require.Len(t, w.Witness.ReportsOf("begin"), 3)
 	require.Len(t, w.Witness.ReportsOf("end"), 3)
@@ -103,7 +103,7 @@ func TestScheduler_KilledWhileRunsAreAtWork(t *testing.T) {
 		}
 	}
 	var all []api.Event
-	decoder := json.NewDecoder(strings.NewReader(w.Must("events", "-n", "1000", "--job", job, "-o", "json")))
+	decoder := json.NewDecoder(strings.NewReader(w.Must("event", "list", "-n", "1000", "--job", job, "-o", "json")))
 	for decoder.More() {
 		var e api.Event
 		require.NoError(t, decoder.Decode(&e))

@@ -36,12 +36,12 @@ func TestPerAgent_FollowsDrainsDeploysAndAgents(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(page), "one instance per matching agent")
 
-	w.Must("agents", "drain", first, "--reason", "new kernel")
+	w.Must("agent", "drain", first, "--reason", "new kernel")
 	require.NoError(t, s.Restart(t.Context()))
 	require.Equal(t, before[second].ID, w.AwaitOnePerHost(job, 1)[second].ID)
 
 	require.Contains(t, w.Must("deploy", w.JobFile("logs", shipper+"labels: {v: two}\n")), "1 of 1 instances ready")
-	w.Must("agents", "activate", first)
+	w.Must("agent", "activate", first)
 	after := w.AwaitOnePerHost(job, 2)
 	for host, task := range after {
 		require.EqualValues(t, 2, task.Deploy)

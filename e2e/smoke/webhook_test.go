@@ -95,7 +95,7 @@ func TestWebhook_AsANewUserWould(t *testing.T) {
 	require.Equal(t, 1, r.Code)
 	require.Contains(t, r.Stderr, "responded 401")
 	consumer.stop()
-	require.Contains(t, w.Must("webhook", "dead-letters", id), "No dead letters")
+	require.Contains(t, w.Must("webhook", "dead-letter", "list", id), "No dead letters")
 	require.Contains(t, w.Must("webhook", "disable", id, "--reason", "over"), "is disabled")
 	require.Contains(t, w.Must("webhook", "show", id), "over")
 	require.Contains(t, w.Must("webhook", "enable", id, "--replay"), "starting where it stopped")

@@ -20,7 +20,7 @@ func killedExecutorDuringRun(w *e2e.World) {
 	require.NoError(w, syscall.Kill(w.Witness.Await("begin", 1)[0].Parent, syscall.SIGKILL))
 	w.Witness.Await("begin", 2)
 	w.Witness.Open("one")
-	w.Await(job, "the run succeeds", func() bool { return strings.Contains(w.Must("runs", job), "succeeded") })
+	w.Await(job, "the run succeeds", func() bool { return strings.Contains(w.Must("run", "list", job), "succeeded") })
 	require.Len(w, w.Witness.ReportsOf("end"), 1)
 }
 

@@ -47,7 +47,7 @@ after:
 	task := w.AllTasks(job)[0]
 	require.Regexp(w, `^guest, red, on \d+\n$`, w.Must("logs", job+"/0", "--process", "proxy"))
 	w.Await(job, "the usage of the sidecar is known", func() bool {
-		return regexp.MustCompile(`proxy +running +- +0\.\d+ +[0-9.]+\wiB`).MatchString(w.Must("task", task.ID))
+		return regexp.MustCompile(`proxy +running +- +0\.\d+ +[0-9.]+\wiB`).MatchString(w.Must("task", "show", task.ID))
 	})
 	w.CreateStopFile(job + "/0")
 	failed := w.AwaitFailure(job)
@@ -55,7 +55,7 @@ after:
 		`^exited with status 3 after \S+; hook upload: exited with status 4 after \S+; its last line on stderr: no bucket$`, failed.Message)
 	require.Equal(w, "other: main found guest, failed\n"+user+"\n", w.Must("logs", task.ID, "--process", "collect"))
 	require.Regexp(w, `(?s)proxy +stopped.*collect +finished.*upload +failed .*exited with status 4 .*no bucket`,
-		w.Must("task", task.ID))
+		w.Must("task", "show", task.ID))
 	whole, err := w.Task(w.Ctx, task.ID)
 	require.NoError(w, err)
 	requireNoNestedContainers(w, whole.Sandbox)

@@ -131,7 +131,7 @@ func registryThatIsDown(w *e2e.World) {
 
 	r.Intercept(nil)
 	w.Must("deploy", w.JobFile("web", text+name))
-	warmed := w.Must("images", "warm", name)
+	warmed := w.Must("image", "warm", name)
 	for _, a := range agents {
 		require.Contains(w, warmed, a.Host+"  ready after ")
 	}
@@ -223,8 +223,8 @@ func agentsWithoutImages(w *e2e.World) {
 	w.Await(job, "the reason is reported", func() bool {
 		return strings.Contains(w.Must("explain", job), "must run container images")
 	})
-	require.Contains(w, w.Must("agents", "127.0.0.1"), "--image_providers=docker")
-	r := w.CLI("images", "warm", w.Kind.(e2e.InImage).Name)
+	require.Contains(w, w.Must("agent", "show", "127.0.0.1"), "--image_providers=docker")
+	r := w.CLI("image", "warm", w.Kind.(e2e.InImage).Name)
 	require.Equal(w, 1, r.Code, r.Stderr)
 	require.Contains(w, r.Stderr, "--image_providers=docker")
 }

@@ -69,7 +69,7 @@ auto_memory: {by: test, min: 32MiB}
 	run, task := last()
 	require.Equal(w, []int{2, 0}, []int{run.Attempts, run.Failures})
 	require.Equal(w, 112*api.MiB, task.Asked.Memory)
-	require.Contains(w, w.Must("runs", job), "repeated with 112MiB, because it ran out of memory with less")
+	require.Contains(w, w.Must("run", "list", job), "repeated with 112MiB, because it ran out of memory with less")
 	require.Contains(w, w.Must("explain", job), "repeated with 112MiB")
 
 	require.Regexp(w, `memory: 80MiB, based on earlier runs with the same test \(1 known\); 1GiB for others`,
@@ -78,7 +78,7 @@ auto_memory: {by: test, min: 32MiB}
 	_, task = last()
 	require.Equal(w, 80*api.MiB, task.Asked.Memory)
 	w.Await(job, "history shows what the task requested", func() bool {
-		return regexp.MustCompile(`finished .* 80MiB `).MatchString(w.Must("history", "tasks", "--job", job))
+		return regexp.MustCompile(`finished .* 80MiB `).MatchString(w.Must("history", "task", "list", "--job", job))
 	})
 }
 
@@ -109,7 +109,7 @@ resources: {cpus: 0.05, memory: 16MiB}
 	r = w.CLI("rerun", job, "--group", "build 1", "--wait")
 	require.Equal(w, 1, r.Code, "it fails again")
 	require.Contains(w, r.Stderr, "1 of 3 runs")
-	require.Contains(w, w.Must("runs", job), "repeats ")
+	require.Contains(w, w.Must("run", "list", job), "repeats ")
 
 	table := data("runs.csv", "\ufefftest;commit\r\n\"broken test\";good\r\nother;bad\r\n")
 	output := w.Must("run", job, "--each", table, "--wait", "-o", "json")

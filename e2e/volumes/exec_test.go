@@ -114,7 +114,7 @@ func TestVolumeExec_AfterTheJobIsRemoved(t *testing.T) {
 		w.Must("deploy", w.JobFile("db", adapt(e2e.SmallBatch+"command: echo kept >data/row\n"+
 			"volumes: [{name: data, path: data, size: 8MiB}]")))
 		w.Must("run", job, "--wait")
-		w.Must("remove", "--yes", job)
+		w.Must("job", "remove", "--yes", job)
 		v := w.onlyVolume()
 		require.Positive(t, v.Usage.UsedBytes)
 		require.Equal(t, e2e.Result{Code: 7, Stdout: "kept\n"},
@@ -147,7 +147,7 @@ func TestVolumes_ASwappedDiskIsNotErased(t *testing.T) {
 	job := w.JobName("db")
 	w.Must("deploy", w.JobFile("db", strings.Replace(counterService, "8MiB", "8MiB, disk: mount", 1)))
 	awaitOutput(w.World, "start 1.", "logs", job+"/0")
-	w.Must("remove", "--yes", job)
+	w.Must("job", "remove", "--yes", job)
 	w.awaitReserved(1, 8*api.MiB, 0)
 	v := w.onlyVolume()
 	require.NoError(t, os.WriteFile(filepath.Join(v.Mount, "perigee-volume"), []byte("another\n"), 0o644))

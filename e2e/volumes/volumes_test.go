@@ -108,7 +108,7 @@ func TestVolumes_ForbiddenByACLs(t *testing.T) {
 			w.Must("deploy", "--detach", w.JobFile("db", counterService))
 			awaitOutput(w.World, "ACLs", "status", w.JobName("db"))
 			require.Equal(t, reserved, len(w.reservedInMesos()) > 0)
-			w.Must("remove", "--yes", w.JobName("db"))
+			w.Must("job", "remove", "--yes", w.JobName("db"))
 			w.awaitReserved(0, 0, 0)
 		})
 	}

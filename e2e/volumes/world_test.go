@@ -122,7 +122,7 @@ func (w *volumeWorld) awaitReserved(volumes int, size api.Bytes, cpus float64) {
 // removeWithVolumes removes a job and all volumes, and waits until Mesos has no reservation.
 func (w *volumeWorld) removeWithVolumes(job string) {
 	w.Helper()
-	w.Must("remove", "--yes", job)
+	w.Must("job", "remove", "--yes", job)
 	for _, v := range w.AllVolumes() {
 		w.Await(job, "its task has ended", func() bool { return w.CLI("volume", "remove", "--yes", v.ID).Code == 0 })
 	}

@@ -103,7 +103,7 @@ func (o *oneOffs) checkAvailable(v *volume) *Error {
 	case rec.State != volumeReady, rec.UnreachableAt != 0:
 		return conflict("volume %s %s", rec.Id, v.condition())
 	case v.borrower != nil:
-		return conflict("another command runs on volume %s: wait for it, or end it with `perigee remove %s`",
+		return conflict("another command runs on volume %s: wait for it, or end it with `perigee job remove %s`",
 			rec.Id, v.borrower.key)
 	case t == nil, t.stopping(), t.rec.QuickFailures > 0 && o.now < t.rec.LaunchedAt+oneOffTimeout:
 		return nil

@@ -116,7 +116,7 @@ func testCommandLine_ExplainsABlockedWorkflow(t *testing.T) {
 	require.Contains(t, output, "nowhere running: waits for an agent: does not fit on the only agent")
 	require.Contains(t, output, "--nowhere is waiting.\n1 task of deploy 1 is pending: does not fit on the only agent")
 	require.Regexp(t, `--flaky/\S+ failed: retrying in 5\dm.*, as attempt 2.\n.*no database`, output)
-	require.Regexp(t, `stuck +workflow +running +1 run active`, w.mustCLI("", "jobs", job))
+	require.Regexp(t, `stuck +workflow +running +1 run active`, w.mustCLI("", "job", "list", job))
 	w.mustCLI("", "cancel", job+"/"+regexp.MustCompile(`Run (\S+) is active`).FindStringSubmatch(output)[1])
 	require.Equal(t, "idle", read[api.Job](w, "/v1/jobs/"+job).State)
 }

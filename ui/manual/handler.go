@@ -35,16 +35,13 @@ func NewHandler(describeAPI func() ([]byte, error)) *Handler {
 	})}
 }
 
-// aliases are the names by which messages of released versions refer to pages.
-var aliases = map[string]string{"security": "access"}
-
 // ServeHTTP also redirects other names of a page: its source file, which messages mention, and its bare name.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	site, err := h.site()
 	name := cmp.Or(strings.TrimPrefix(r.URL.Path, Path+"/"), htmlPath(contentsPage))
 	root := "./" + strings.Repeat("../", strings.Count(name, "/"))
 	bare := strings.TrimSuffix(path.Base(name), path.Ext(name))
-	source := docs.Path(cmp.Or(aliases[bare], bare))
+	source := docs.Path(bare)
 	switch content, exists := site[name]; {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"html"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -102,24 +101,5 @@ func TestAlerts_LinkToTheirRunbooks(t *testing.T) {
 	require.Len(t, links, strings.Count(string(rules), "- alert:"))
 	for _, l := range links {
 		require.True(t, strings.Contains(string(site[htmlPath(l[1])]), ` id="`+l[2]+`"`), l[0])
-	}
-}
-
-func TestReleasedLinks_Resolve(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewServer(handler)
-	defer server.Close()
-	list, err := os.ReadFile("testdata/released-links.txt")
-	require.NoError(t, err)
-	links := regexp.MustCompile(`(?m)^(docs/[^#\n]+)#?(.*)$`).FindAllStringSubmatch(string(list), -1)
-	require.NotEmpty(t, links)
-	for _, l := range links {
-		resp, err := server.Client().Get(server.URL + "/" + l[1])
-		require.NoError(t, err)
-		page, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		require.NoError(t, err)
-		assert.Equal(t, http.StatusOK, resp.StatusCode, l[0])
-		assert.True(t, l[2] == "" || strings.Contains(string(page), ` id="`+l[2]+`"`), "%s has lost its anchor", l[0])
 	}
 }
