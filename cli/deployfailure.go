@@ -8,7 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api/plain"
 )
 
-// deployFailure is the end of a failed deploy or deploy group, as a terminal shows it.
+// deployFailure is the end of a failed deploy or deploy group.
 type deployFailure struct {
 	diagnosis api.Diagnosis
 	note      string   // a sentence to add, or ""

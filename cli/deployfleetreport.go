@@ -86,7 +86,7 @@ func (d *fleetDeploy) printSummary(r fleetReport) {
 		for i, f := range r.Files {
 			if f.State == state && f.Reason != "" {
 				cause, reason := incidentals().ReplaceAllString(f.Reason, ""), f.Reason
-				if failure := diagnosedFailure(d.files[i].err); failure != nil && d.terminal {
+				if failure := diagnosedFailure(d.files[i].err); failure != nil {
 					cause, reason = failure.diagnosis.Cause, failure.summary()
 				}
 				causes = append(causes, jobText{d.files[i].name(), cause})

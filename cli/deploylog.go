@@ -109,7 +109,7 @@ func (l *deployLog) phaseLines(d *api.Deploy, before *api.Rollout) []progressLin
 	if cur.Back != 0 {
 		to = fmt.Sprintf("rolling back to deploy %d", cur.Back)
 	}
-	if !l.terminal || d.Diagnosis.Cause == "" { // otherwise the outcome begins with the cause
+	if d.Diagnosis.Cause == "" { // otherwise the outcome begins with the cause
 		to += prefixed(": ", cur.Cause)
 	}
 	return []progressLine{{to, true}}

@@ -37,12 +37,9 @@ func newDeployWatch(o *output, c *client.Client, d *api.Deploy, above ...string)
 	w := &deployWatch{
 		output: o,
 		view:   rolloutView{output: o, spec: d.Spec, above: above},
-		log:    deployLog{output: o, spec: d.Spec},
+		log:    deployLog{output: o, spec: d.Spec, shown: new(shownErrors)},
 		screen: newScreen(o),
 		silent: o.isJSON(),
-	}
-	if o.terminal {
-		w.log.shown = new(shownErrors)
 	}
 	job, number := d.Job, d.Number
 	w.follow = func(ctx context.Context) iter.Seq2[*api.Deploy, error] { return c.FollowDeploy(ctx, job, number) }

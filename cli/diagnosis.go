@@ -30,18 +30,6 @@ func printDiagnosis(o *output, prefix string, d api.Diagnosis) {
 	}
 }
 
-// diagnosisFields returns the lines that a diagnosis adds to the output for scripts.
-func diagnosisFields(indent string, d api.Diagnosis) (lines []string) {
-	for _, field := range [][2]string{
-		{"cause", d.Cause}, {"consequence", d.Consequence}, {"next step", d.NextStep}, {"command", d.Command},
-	} {
-		if name, text := field[0], field[1]; text != "" {
-			lines = append(lines, indent+name+": "+plain.Line(text))
-		}
-	}
-	return lines
-}
-
 // seeAbove replaces an error that was already shown.
 const seeAbove = "see above"
 

@@ -145,8 +145,7 @@ func (a *app) reportError(err error) int {
 			return code
 		}
 	}
-	failure := diagnosedFailure(err)
-	if failure != nil && isTerminal(a.Err) {
+	if failure := diagnosedFailure(err); failure != nil {
 		failure.print(a.output)
 		return code
 	}
@@ -155,9 +154,6 @@ func (a *app) reportError(err error) int {
 		lines[i] = plain.Line(line)
 	}
 	fmt.Fprintln(a.Err, a.paint(red, "error:"), a.linkManual(strings.Join(lines, "\n")))
-	if failure != nil {
-		fmt.Fprintln(a.Err, strings.Join(diagnosisFields("", failure.diagnosis), "\n"))
-	}
 	if code == codeUsage && a.command != nil {
 		hint := "shows its usage"
 		if a.command.HasSubCommands() && !hasMark(a.command, verbMark) {

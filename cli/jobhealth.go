@@ -19,20 +19,9 @@ func (o *output) health(h api.JobHealth) string {
 	return o.paint(severityStyles[h.Severity()], h.Label())
 }
 
-// jobCondition returns the word for a job: its health on a terminal, and otherwise its status, which scripts expect.
-func (o *output) jobCondition(j *api.Job) api.JobHealth {
-	if o.terminal {
-		return j.Health
-	}
-	return api.JobHealth(j.Status)
-}
-
-// hasOtherHealth reports whether a job's health differs from the word that jobCondition returns.
-func (o *output) hasOtherHealth(j api.Job) bool { return j.Health != o.jobCondition(&j) }
-
 // jobConditionPhrase returns a verb phrase for the condition of a job, such as "is running".
 func jobConditionPhrase(o *output, j *api.Job) string {
-	h := o.jobCondition(j)
+	h := j.Health
 	switch h {
 	case api.HealthSucceeded, "failed":
 		return "has " + o.health(h)

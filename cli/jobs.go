@@ -176,12 +176,8 @@ func printJobs(o *output, jobs []api.Job) {
 	jobTable(o, jobs).print()
 }
 
-// jobTable has a column HEALTH in place of STATE on a terminal. Scripts find the health at the end of the note.
 func jobTable(o *output, jobs []api.Job) *table {
-	header := []string{"JOB", "KIND", "STATE", "TASKS", "DEPLOY"}
-	if o.terminal {
-		header[2] = "HEALTH"
-	}
+	header := []string{"JOB", "KIND", "HEALTH", "TASKS", "DEPLOY"}
 	hasBuilds := slices.ContainsFunc(jobs, func(j api.Job) bool { return len(j.Builds) > 0 })
 	if hasBuilds {
 		header = append(header, "BUILD")
@@ -191,7 +187,7 @@ func jobTable(o *output, jobs []api.Job) *table {
 	}
 	t := o.table(append(header, noteColumn)...)
 	for _, j := range jobs {
-		row := []string{j.Job, string(j.Kind), o.health(o.jobCondition(&j)), summarizeTasks(j),
+		row := []string{j.Job, string(j.Kind), o.health(j.Health), summarizeTasks(j),
 			formatLatestDeploy(o, j)}
 		if hasBuilds {
 			row = append(row, buildname.Summarize(j.Builds))
@@ -199,17 +195,9 @@ func jobTable(o *output, jobs []api.Job) *table {
 		if o.wide {
 			row = append(row, o.ago(j.CreatedAt)+" ago", o.ago(j.UpdatedAt)+" ago", fmt.Sprint(j.Revision))
 		}
-		t.add(append(row, joinNonEmpty("; ", jobNote(o, j), healthNote(o, j)))...)
+		t.add(append(row, jobNote(o, j))...)
 	}
 	return t
-}
-
-// healthNote adds a job's health to a row that has its status.
-func healthNote(o *output, j api.Job) string {
-	if !o.hasOtherHealth(j) {
-		return ""
-	}
-	return "health: " + j.Health.Label()
 }
 
 // summarizeTasks summarizes a job's tasks.
@@ -267,23 +255,19 @@ func formatLatestDeploy(o *output, j api.Job) string {
 // jobNote returns other important facts about a job, in a few words.
 func jobNote(o *output, j api.Job) string {
 	switch {
-	case o.terminal && !j.Paused && len(j.Attention) > 0:
-		return j.Attention[0].Headline()
-	case o.terminal && !j.Paused && len(j.Pending) > 0:
-		return j.Pending[0].Headline()
 	case j.Paused:
 		if d := j.LatestDeploy; d != nil && awaitsResume(d) {
 			return joinNonEmpty("; ", j.PauseReason, fmt.Sprintf("deploy %d is %s", d.Number, d.Reason))
 		}
 		return j.PauseReason
+	case len(j.Attention) > 0:
+		return j.Attention[0].Headline()
 	case len(j.Pending) > 0:
-		return j.Pending[0].Summary
+		return j.Pending[0].Headline()
 	case j.Tasks.Failing > 0:
 		return english.Plural(j.Tasks.Failing, "task keeps", "tasks keep") + " failing: `perigee explain " + j.Job + "`"
 	case j.Tasks.Unconfirmed > 0:
 		return fmt.Sprintf("an agent has not reconnected to the Mesos master: `perigee explain %s`", j.Job)
-	case len(j.Attention) > 0:
-		return j.Attention[0].Message
 	case j.NextRun != nil:
 		return "next run in " + shortDuration(j.NextRun.Sub(o.now()))
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"math"
 	"strings"
 )
 
@@ -14,10 +15,14 @@ type page struct {
 }
 
 // layOut returns what print writes, with lines and tables wrapped to the terminal's width. Nothing is cut off.
+// Without a terminal, nothing is wrapped, and every page fits.
 func (o *output) layOut(print func(*output)) page {
 	var text strings.Builder
 	var p page
-	p.width, p.height = o.size()
+	p.width, p.height = math.MaxInt, math.MaxInt
+	if o.terminal {
+		p.width, p.height = o.size()
+	}
 	inner := *o
 	inner.Out, inner.page = &text, &p
 	print(&inner)
@@ -36,14 +41,11 @@ func (p page) fits() bool {
 	return rows <= p.height
 }
 
-// printWrapped is layOut for text of any height. It prints as usual if the output is not a terminal.
-func (o *output) printWrapped(print func(*output)) {
-	if !o.terminal {
-		print(o)
-		return
-	}
-	o.printLines(o.layOut(print).lines)
-}
+// printWrapped is layOut for text of any height.
+func (o *output) printWrapped(print func(*output)) { o.printLines(o.layOut(print).lines) }
+
+// showsAll reports whether lists are complete, rather than shortened to fit a terminal.
+func (o *output) showsAll() bool { return o.wide || !o.terminal }
 
 // wrapWords breaks a line at spaces, and indents the continuations. It leaves it to the terminal to break a long word
 // or a command, which can then still be copied.

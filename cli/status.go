@@ -125,19 +125,14 @@ func taskSortKey(t *api.Task) string {
 }
 
 func printStatus(o *output, s *jobStatus) {
-	if !o.terminal {
-		s.abbreviateRepeatedError()
-		s.print(o, math.MaxInt, nil)
-		return
-	}
 	layOut := func(maxRows int) page {
 		return o.layOut(func(o *output) { s.print(o, maxRows, explainedErrors(s.Job)) })
 	}
 	_, maxRows := o.size()
-	if o.wide {
+	if o.showsAll() {
 		maxRows = math.MaxInt
 	}
-	for !o.wide && maxRows > 1 && !layOut(maxRows).fits() {
+	for !o.showsAll() && maxRows > 1 && !layOut(maxRows).fits() {
 		maxRows--
 	}
 	o.printLines(layOut(maxRows).lines)
@@ -156,7 +151,7 @@ func explainedErrors(j *api.Job) *shownErrors {
 // print prints at most maxRows rows of each list, and does not repeat the errors that were shown.
 func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 	j := s.Job
-	condition := o.jobCondition(j)
+	condition := j.Health
 	summary := []string{string(j.Kind), o.health(condition)}
 	if r := j.LastResult; r != nil && r.State == string(condition) {
 		summary[1] += " " + o.ago(r.EndedAt) + " ago"
@@ -197,7 +192,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 		if shown.has(p.Summary) || shown.has(p.Headline()) {
 			continue
 		}
-		if o.terminal && p.Diagnosis.Cause != "" {
+		if p.Diagnosis.Cause != "" {
 			o.println()
 			printDiagnosis(o, "", p.Diagnosis)
 		} else {
@@ -217,8 +212,8 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 	if len(s.Failures) > 0 {
 		o.println("\nlast failures:")
 		for _, t := range s.Failures[:min(len(s.Failures), maxRows)] {
-			name := nameWithinJob(o, &t)
-			if o.terminal && t.Run == "" {
+			name := nameWithinJob(&t)
+			if t.Run == "" {
 				name = "instance " + name
 			}
 			o.printf("  %s ago  %s  %s %s: %s\n",
@@ -229,7 +224,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 
 // withoutShownErrors returns a deploy with its cause in place of its reason, and without errors that were shown.
 func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
-	if d == nil || shown == nil {
+	if d == nil {
 		return d
 	}
 	short := *d
@@ -248,46 +243,12 @@ func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
 	return &short
 }
 
-// minAbbreviatedError is the length from which `status` prints an error only once.
-const minAbbreviatedError = 40
-
-// abbreviateRepeatedError keeps the first mention of the newest failure's message, in the order of print.
-// Problems, the deploy and each failed task all quote it.
-func (s *jobStatus) abbreviateRepeatedError() {
-	if len(s.Failures) == 0 || len(s.Failures[0].Message) < minAbbreviatedError {
-		return
-	}
-	var texts []*string
-	for i := range s.Job.Attention {
-		texts = append(texts, &s.Job.Attention[i].Message)
-	}
-	if d := s.Job.LatestDeploy; d != nil {
-		texts = append(texts, &d.Reason)
-	}
-	for i := range s.Failures {
-		texts = append(texts, &s.Failures[i].Message)
-	}
-	message, isShown := s.Failures[0].Message, false
-	for _, text := range texts {
-		if isShown {
-			*text = strings.ReplaceAll(*text, message, "the error above")
-		}
-		isShown = isShown || strings.Contains(*text, message)
-	}
-}
-
 // printLiveTasks lists at most maxRows tasks. If there are more, those with trouble come first.
 func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown *shownErrors) {
 	unconfirmed := unconfirmedNotes(j)
-	header := []string{"NAME", "TASK", "STATE", "ADDRESS", "SINCE", noteColumn}
+	header := []string{"RUN", "TASK", "STATE", "ADDRESS", "SINCE", noteColumn}
 	if j.Kind == api.KindService {
-		header = slices.Insert(header, 3, "READY", "RESTARTS")
-	}
-	if o.terminal {
-		header[0] = "RUN"
-		if j.Kind == api.KindService {
-			header[0] = "INSTANCE"
-		}
+		header = []string{"INSTANCE", "TASK", "STATE", "READY", "RESTARTS", "ADDRESS", "SINCE", noteColumn}
 	}
 	omitted := max(len(tasks)-maxRows, 0)
 	if omitted > 0 {
@@ -297,7 +258,7 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown 
 		tasks = append(troubled, slices.DeleteFunc(slices.Clone(tasks), isTroubled)...)[:maxRows]
 	}
 	printSection(o, tasks, header, func(t api.Task) []string {
-		row := []string{nameWithinJob(o, &t), t.ID, o.state(t.Condition())}
+		row := []string{nameWithinJob(&t), t.ID, o.state(t.Condition())}
 		if j.Kind == api.KindService {
 			ready := o.state(yesOrNo(t.Ready))
 			if t.Ready && unconfirmed[t.ID] != "" {
@@ -313,13 +274,8 @@ func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown 
 	}
 }
 
-// nameWithinJob returns the name of a task's instance or run. A terminal has the job's name in the first line.
-func nameWithinJob(o *output, t *api.Task) string {
-	if o.terminal {
-		return strings.TrimPrefix(targetName(t), t.Job+"/")
-	}
-	return targetName(t)
-}
+// nameWithinJob returns the name of a task's instance or run, without the job.
+func nameWithinJob(t *api.Task) string { return strings.TrimPrefix(targetName(t), t.Job+"/") }
 
 // liveTaskNoteOnce is liveTaskNote without the errors that were shown.
 func liveTaskNoteOnce(o *output, t *api.Task, shown *shownErrors) string {

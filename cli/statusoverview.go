@@ -74,13 +74,6 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 
 func printOverview(o *output, status *overview, summary *api.Summary) {
 	jobs := withoutTaskJobs(status.Jobs)
-	if !o.terminal {
-		printClusterCondition(o, status)
-		printImpacts(o, summary)
-		o.println()
-		printJobs(o, jobs)
-		return
-	}
 	problems := newProblemList(summary)
 	layOut := func(printJobs func(*output)) page {
 		return o.layOut(func(o *output) {
@@ -92,7 +85,7 @@ func printOverview(o *output, status *overview, summary *api.Summary) {
 	}
 	printCounts := func(o *output) { printJobCounts(o, jobs) }
 	problems.fit(o, func() page { return layOut(printCounts) })
-	if _, height := o.size(); len(jobs) > 0 && len(jobs) < height {
+	if _, height := o.size(); len(jobs) > 0 && (len(jobs) < height || !o.terminal) {
 		if p := layOut(func(o *output) { printJobsBelowProblems(o, jobs, problems) }); p.fits() {
 			o.printLines(p.lines)
 			return

@@ -9,10 +9,10 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// maxSubjectsNamed is how many jobs with the same cause `status` names, unless the output is wide.
+// maxSubjectsNamed is how many jobs with the same cause `status` names, unless it shows all.
 const maxSubjectsNamed = 2
 
-// problemList is what needs attention in a cluster, as a terminal shows it: each cause once, in the scheduler's order.
+// problemList is what needs attention in a cluster: each cause once, in the scheduler's order.
 type problemList struct {
 	causes   []sharedCause
 	omitted  int // impacts that the scheduler has left out
@@ -42,7 +42,7 @@ func newProblemList(s *api.Summary) *problemList {
 
 // fit shortens the list until its page fits the terminal. A further cause is worth more than the details of one.
 func (l *problemList) fit(o *output, layOut func() page) {
-	if o.wide {
+	if o.showsAll() {
 		return
 	}
 	_, height := o.size()
@@ -111,7 +111,7 @@ func (c sharedCause) printDetails(o *output) {
 
 // namedLimit returns how many subjects the output names.
 func (c sharedCause) namedLimit(o *output) int {
-	if o.wide {
+	if o.showsAll() {
 		return len(c)
 	}
 	return maxSubjectsNamed

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -28,13 +27,6 @@ func showClusterStatus(ctx context.Context, o *output, c *client.Client, by stri
 }
 
 func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
-	if !o.terminal {
-		printImpactCounts(o, s.ImpactCounts)
-		printClusterTotals(o, s)
-		printImpacts(o, s)
-		printClusterTables(o, s, drains, nil)
-		return
-	}
 	// The tables are what --cluster asks for, and may be long. So the problems come last, where they stay in sight.
 	problems, shown := newProblemList(s), new(shownErrors)
 	layOutProblems := func() page { return o.layOut(problems.print) }
@@ -55,12 +47,7 @@ func printClusterTotals(o *output, s *api.Summary) {
 	} else {
 		o.printf("%s: %s\n", formatAgentCounts(s.Agents), formatCapacity(s.Resources))
 	}
-	states := s.Statuses
-	if o.terminal && s.Health != nil {
-		o.println(jobsByHealth(o, s.Health))
-	} else {
-		o.println(jobsByState(states))
-	}
+	o.println(jobsByHealth(o, s.Health))
 	if tasks := formatCounts(s.Tasks, false); tasks != "" {
 		o.println("tasks: " + tasks)
 	}
@@ -123,16 +110,6 @@ func formatCapacity(c api.Capacity) string {
 	return fmt.Sprintf("%s of %s cpus, %s of %s of memory and %s of %s of disk allocated",
 		formatNumber(c.Used.CPUs), formatNumber(c.Total.CPUs), formatSize(c.Used.Memory), formatSize(c.Total.Memory),
 		formatSize(c.Used.Disk), formatSize(c.Total.Disk))
-}
-
-func jobsByState(jobs map[string]int) string {
-	var parts []string
-	total := 0
-	for _, state := range slices.Sorted(maps.Keys(jobs)) {
-		total += jobs[state]
-		parts = append(parts, fmt.Sprintf("%d %s", jobs[state], state))
-	}
-	return english.Count(total, "job") + prefixed(": ", strings.Join(parts, ", "))
 }
 
 // drainCounts counts the drained agents in a place.
