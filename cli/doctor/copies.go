@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -9,11 +10,14 @@ import (
 
 // checkCopies warns of jobs whose disk limit may have been sized for mounted artifacts. Only executors know the size of
 // an unpacked artifact, and nobody knows what a task will write, so it names each job that has not chosen.
-func checkCopies(specs []*api.Spec) []Finding {
+func (d *doctor) checkCopies(context.Context) []Finding {
 	var jobs []string
-	for _, spec := range specs {
-		if anyProgram(diskDecidesArtifacts)(spec, nil) {
-			jobs = append(jobs, spec.Job)
+	for _, spec := range d.specs {
+		for _, program := range spec.Programs() {
+			if diskDecidesArtifacts(program) {
+				jobs = append(jobs, spec.Job)
+				break
+			}
 		}
 	}
 	if len(jobs) == 0 {

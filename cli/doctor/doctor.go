@@ -91,7 +91,7 @@ var checks = []struct {
 	{"signatures", (*doctor).checkSignatureKeys},
 	{"git", (*doctor).checkRepositories},
 	{"users", (*doctor).checkUsers},
-	{"upgrade", (*doctor).checkUpgrade},
+	{"upgrade", (*doctor).checkCopies},
 	{"mail", (*doctor).checkMail},
 	{"firehose", (*doctor).checkFirehose},
 	{"announce", (*doctor).checkServerSets},
