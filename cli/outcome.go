@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/deployfailure"
 )
 
@@ -189,10 +190,7 @@ func tailLog(ctx context.Context, c *client.Client, task, stream string) []strin
 		if err != nil {
 			break
 		}
-		text := plain.Line(strings.TrimRight(line.Line, "\r"))
-		if len(text) > maxTailLineBytes {
-			text = strings.ToValidUTF8(text[:maxTailLineBytes], "") + "…"
-		}
+		text := cut.Ellipsis(plain.Line(strings.TrimRight(line.Line, "\r")), maxTailLineBytes)
 		blank = blank && strings.TrimSpace(text) == ""
 		lines = append(lines, "    "+text)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/client/inprocess"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
@@ -161,9 +162,7 @@ func (v *visit) MaySecret(name string) bool {
 
 // setNote stores a message for the next page to show. It may contain a secret, such as a new token.
 func (v *visit) setNote(w http.ResponseWriter, text string) {
-	if len(text) > 2000 {
-		text = strings.ToValidUTF8(text[:2000], "") + "…"
-	}
+	text = cut.Ellipsis(text, 2000)
 	if value, err := v.ui.sessions.seal(noteCookie, []byte(text)); err == nil { // else the page shows the change
 		http.SetCookie(w, &http.Cookie{
 			Name:     noteCookie,

@@ -24,6 +24,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
@@ -257,10 +258,7 @@ func (c *Client) responseError(resp *http.Response) error {
 		c.rewrite(p)
 		return p
 	}
-	text := strings.TrimSpace(string(body))
-	if len(text) > 200 {
-		text = strings.ToValidUTF8(text[:200], "") + "…"
-	}
+	text := cut.Ellipsis(strings.TrimSpace(string(body)), 200)
 	*p = api.Problem{Title: http.StatusText(resp.StatusCode), Status: resp.StatusCode,
 		Detail: strings.TrimSpace(fmt.Sprintf("%s responded with %s: %s", resp.Request.URL, resp.Status, text))}
 	c.rewrite(p)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/perigee-sched/perigee/internal/cut"
 )
 
 // OneLine returns the start of a text on one line, without unprintable characters. It truncates the text to limit
@@ -19,9 +21,5 @@ func OneLine(text string, limit int) string {
 		}
 		return r
 	}, text)
-	text = strings.Join(strings.Fields(text), " ")
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit], "") + "…"
+	return cut.Ellipsis(strings.Join(strings.Fields(text), " "), limit)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
@@ -126,10 +127,7 @@ func (n *Node) Describe() string {
 // Shorten truncates s for use in a message.
 func Shorten(s string) string {
 	const limit = 80
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
+	return cut.Ellipsis(s, limit)
 }
 
 // ShortenMessage shortens long words in a message, which are usually quoted from the input, and then truncates the
@@ -155,7 +153,7 @@ func ShortenMessage(message string) string {
 var wordPattern = lazyregexp.New(`\S+`)
 
 func elideMiddle(s string, begin, end int) string {
-	return strings.ToValidUTF8(s[:begin], "") + "…" + strings.ToValidUTF8(s[len(s)-end:], "")
+	return cut.Head(s, begin) + "…" + cut.Tail(s, end)
 }
 
 // isPlainName reports whether a name consists of letters, digits, _ and -.

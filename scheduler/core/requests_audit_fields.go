@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -149,7 +150,7 @@ func truncateAudit(s string) string {
 	if len(s) <= maxAuditText {
 		return s
 	}
-	return firstBytes(s, maxAuditText) + "…"
+	return cut.Head(s, maxAuditText) + "…"
 }
 
 // diffFields returns the fields that differ. oldValues is nil if the subject did not exist before, and newValues if it

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -23,7 +24,7 @@ const maxFailurePrefix = 200
 func (ro *rollouts) recordFailure(d *deploy, reason string, root api.Diagnosis) {
 	root = cmp.Or(root, diagnose.OfDeployReason(d.rec, reason))
 	root.Consequence = ""
-	prefix := strings.ToValidUTF8(reason[:min(len(reason), maxFailurePrefix)], "")
+	prefix := cut.Head(reason, maxFailurePrefix)
 	ro.editDeploy(d).Failure = &record.DeployFailure{Reason: prefix, Diagnosis: record.DiagnosisOf(root)}
 }
 

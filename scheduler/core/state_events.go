@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -161,7 +162,7 @@ func boundEvent(e *record.Event) {
 func boundTexts(texts ...*string) {
 	for _, s := range texts {
 		if len(*s) > maxEventText {
-			*s = firstBytes(*s, maxEventText) + "…"
+			*s = cut.Head(*s, maxEventText) + "…"
 		}
 		*s = strings.ToValidUTF8(*s, "?")
 	}

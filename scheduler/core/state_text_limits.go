@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -41,21 +42,12 @@ func clip(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
-	return fmt.Sprintf("%s… (%d bytes in all)", firstBytes(s, n), len(s))
+	return fmt.Sprintf("%s… (%d bytes in all)", cut.Head(s, n), len(s))
 }
 
 // redactedText is like validText but also redacts secrets. Use it for text shown to users, webhooks and logs, such as a
 // failure reason.
 func redactedText(s string) string { return secret.MaskText(validText(s)) }
-
-// firstBytes returns the start of a longer text: at most n bytes, and only whole
-// characters.
-func firstBytes(s string, n int) string {
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
 
 // trimTimeline shortens a long timeline to its first and its newest entries.
 func trimTimeline(timeline []byte) []byte {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/tasklog"
@@ -60,7 +61,7 @@ func (s *handlerDeps) tailOf(task string) string {
 			var l api.JobLogLine
 			if json.Unmarshal(encoded, &l) == nil && l.Stream != "" {
 				line := secret.MaskText(stored.Replace(l.Line))
-				text.WriteString(strings.ToValidUTF8(line[:min(len(line), beforeLogLineBytes)], "") + "\n")
+				text.WriteString(cut.Head(line, beforeLogLineBytes) + "\n")
 			}
 		}
 		return true

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
@@ -154,7 +155,7 @@ func errorLines(stderr string) (lines []string) {
 func quoteEnd(text string) string {
 	text = plain.OneLine(secret.MaskText(urlQuery().ReplaceAllString(text, "$1")), maxStderr)
 	if len(text) > maxQuote {
-		return "…" + strings.ToValidUTF8(text[len(text)-maxQuote:], "")
+		return "…" + cut.Tail(text, maxQuote)
 	}
 	return text
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/redirect"
 )
 
@@ -194,10 +195,7 @@ func sanitize(text string, limit int) string {
 		}
 		return r
 	}, text)
-	if len(text) > limit {
-		text = strings.ToValidUTF8(text[:limit], "")
-	}
-	return text
+	return cut.Head(text, limit)
 }
 
 func (v *Verifier) cacheGet(hash [sha256.Size]byte, now time.Time) (cacheEntry, bool) {

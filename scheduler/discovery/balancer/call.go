@@ -17,6 +17,7 @@ import (
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -127,7 +128,7 @@ func rackID(rack string) string {
 		return r
 	}, rack)
 	const limit = 100
-	return strings.ToValidUTF8(rack[:min(len(rack), limit)], "")
+	return cut.Head(rack, limit)
 }
 
 // call makes one HTTP call that creates, polls or cancels a request, depending on method.

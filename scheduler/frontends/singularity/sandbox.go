@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/userregexp"
 )
 
@@ -96,7 +96,10 @@ func (c *call) readSandbox() (any, error) {
 	if end {
 		return map[string]any{"data": "", "offset": chunk.Size}, nil
 	}
-	data := trimPartialRune(chunk.Data)
+	data := cut.WholeRunes(chunk.Data) // the next chunk has the rest
+	if len(data) == 0 {                // or a reader would never get past the end of a damaged file
+		data = chunk.Data
+	}
 	next := chunk.Offset + int64(len(data))
 	if pattern := c.FormValue("grep"); pattern != "" {
 		if data, err = grepLines(data, pattern); err != nil {
@@ -104,19 +107,6 @@ func (c *call) readSandbox() (any, error) {
 		}
 	}
 	return map[string]any{"data": string(data), "offset": chunk.Offset, "nextOffset": next}, nil
-}
-
-// trimPartialRune removes an incomplete UTF-8 character from the end of a chunk: the next chunk has it.
-func trimPartialRune(chunk []byte) []byte {
-	for i := len(chunk) - 1; i > 0 && i >= len(chunk)-utf8.UTFMax; i-- {
-		if utf8.RuneStart(chunk[i]) {
-			if !utf8.FullRune(chunk[i:]) {
-				return chunk[:i]
-			}
-			break
-		}
-	}
-	return chunk
 }
 
 // grepLines returns the lines in which an expression occurs.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/cut"
 	migrate "github.com/perigee-sched/perigee/migrate/singularity"
 )
 
@@ -57,10 +57,7 @@ func (sh shelf) store(s *api.Spec, o object, state any) bool {
 	sh.clear(s)
 	text := fingerprint(state) + string(toJSON(o))
 	for i := 0; text != "" && i < sh.labels; i++ {
-		n := min(len(text), maxLabelBytes)
-		for n < len(text) && !utf8.RuneStart(text[n]) {
-			n--
-		}
+		n := len(cut.Head(text, maxLabelBytes))
 		s.Labels[sh.prefix+strconv.Itoa(i)], text = text[:n], text[n:]
 	}
 	if text != "" || len(s.Labels) > maxLabels || len(toJSON(s)) > api.MaxSpec {

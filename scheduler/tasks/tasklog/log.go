@@ -5,9 +5,9 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/cut"
 )
 
 // Log reads one stream of a task's log as lines with cursors (api.LogLine.Place), across all retained files.
@@ -119,7 +119,7 @@ func (l *Log) split(lines []api.LogLine, data []byte) []api.LogLine {
 func (l *Log) flushPartial(lines []api.LogLine, back int, final bool) []api.LogLine {
 	n := len(l.partial)
 	if !final {
-		n = wholeRunes(l.partial)
+		n = len(cut.WholeRunes(l.partial))
 	}
 	if n > 0 {
 		chunk := logLine(l.partial[:n])
@@ -129,19 +129,6 @@ func (l *Log) flushPartial(lines []api.LogLine, back int, final bool) []api.LogL
 		lines = append(lines, chunk)
 	}
 	return lines
-}
-
-// wholeRunes returns the length of b without an incomplete character at its end.
-func wholeRunes(b []byte) int {
-	for i := 1; i < utf8.UTFMax && i <= len(b); i++ {
-		if c := b[len(b)-i:]; utf8.RuneStart(c[0]) {
-			if !utf8.FullRune(c) {
-				return len(b) - i
-			}
-			break
-		}
-	}
-	return len(b)
 }
 
 // logLine returns a line without its position.
