@@ -13,7 +13,7 @@ import (
 func ParseValues(text string) (map[string]string, error) {
 	values, repeated := map[string]string{}, map[string][]string{}
 	n := 0
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(string(strict.ToUTF8OrRaw([]byte(text)))) {
 		n++
 		line = strict.TrimLineEnding(line)
 		if strings.TrimSpace(line) == "" {

@@ -195,8 +195,8 @@ var (
 func findChecksum(text, name string) (string, error) {
 	var only string
 	n := 0
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
+	for line := range strings.Lines(string(strict.ToUTF8OrRaw([]byte(text)))) {
+		line = strings.TrimSpace(line)
 		sum, file := "", ""
 		if m := checksumLine().FindStringSubmatch(line); m != nil {
 			sum, file = m[1], m[2]

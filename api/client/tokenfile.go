@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 )
 
 // WithTokenFile reads the token from a file for each request, so that it can be renewed. WithToken takes precedence.
@@ -42,7 +43,7 @@ func (c *Client) authorize(h http.Header) error {
 			return &api.Problem{Status: http.StatusUnauthorized, Title: http.StatusText(http.StatusUnauthorized),
 				Detail: "read the token: " + err.Error()}
 		}
-		token = strings.TrimSpace(string(text))
+		token = strings.TrimSpace(string(strict.ToUTF8OrRaw(text)))
 	}
 	if token != "" {
 		h.Set("Authorization", "Bearer "+token)

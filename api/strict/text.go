@@ -42,13 +42,14 @@ func ToUTF8(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// ToUTF8OrRaw is like ToUTF8, but returns data unchanged if it is not valid, for files such as certificates whose
-// comments may use another encoding.
+// ToUTF8OrRaw is like ToUTF8, but keeps invalid bytes, for files such as certificates whose comments may use another
+// encoding. It also removes the byte order marks that concatenated files have at the start of a line.
 func ToUTF8OrRaw(data []byte) []byte {
 	if text, err := ToUTF8(data); err == nil {
-		return text
+		data = text
 	}
-	return data
+	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	return bytes.ReplaceAll(data, []byte("\n\ufeff"), []byte("\n"))
 }
 
 func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {

@@ -1,12 +1,12 @@
 package scaffold
 
 import (
-	"bytes"
 	"os"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
@@ -74,7 +74,7 @@ func (d *draft) read(name string) []byte {
 		return nil
 	}
 	text, _ := os.ReadFile(d.Files[i].From)
-	return bytes.TrimPrefix(text, []byte("\uFEFF"))
+	return strict.ToUTF8OrRaw(text)
 }
 
 // withShebang returns the interpreter and options of a script's #! line, or fallback without one. It drops the

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/perigee-sched/perigee/api/strict"
 )
 
 // login authenticates git at a server. The zero value is for public repositories.
@@ -41,7 +43,7 @@ func newLogin(remote, source string, text []byte, dir string) (login, error) {
 // secretText returns the content of a secret's file without a byte order mark, CRLF line endings and surrounding white
 // space.
 func secretText(text []byte) string {
-	return strings.TrimSpace(strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "\r\n", "\n"))
+	return strings.TrimSpace(strings.ReplaceAll(string(strict.ToUTF8OrRaw(text)), "\r\n", "\n"))
 }
 
 // tokenUser returns the user name to send with a bare token. GitHub, GitLab and Gitea accept any name with a personal

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
@@ -44,8 +45,8 @@ func ReadKeys(path string) (Credentials, error) {
 		"aws_access_key_id": &c.Key, "aws_secret_access_key": &c.Secret, "aws_session_token": &c.Token,
 	}
 	wanted := true
-	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
-		line := strings.TrimSpace(inlineComment().ReplaceAllString(strings.TrimPrefix(lines.Text(), "\ufeff"), ""))
+	for lines := bufio.NewScanner(bytes.NewReader(strict.ToUTF8OrRaw(text))); lines.Scan(); {
+		line := strings.TrimSpace(inlineComment().ReplaceAllString(lines.Text(), ""))
 		if strings.HasPrefix(line, "[") {
 			wanted = c.Key == "" || line == "[default]"
 			if wanted {

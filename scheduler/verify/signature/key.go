@@ -22,6 +22,7 @@ import (
 	"github.com/sigstore/sigstore/pkg/signature/options"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
@@ -46,7 +47,7 @@ func readKeys(file string) (keys []*key, err error) {
 	if err != nil {
 		return nil, err
 	}
-	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil) // concatenated files have one each
+	text = strict.ToUTF8OrRaw(text)
 	blocks := pemBlock().FindAll(text, -1)
 	if blocks == nil {
 		blocks = [][]byte{text}
