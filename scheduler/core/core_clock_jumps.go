@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -32,7 +33,7 @@ func (c *Core) shiftExpiries(offset func(createdAt int64) int64) {
 			changed = append(changed, j)
 		}
 	}
-	slices.SortFunc(changed, func(a, b *job) int { return cmpString(a.rec.Key, b.rec.Key) })
+	slices.SortFunc(changed, func(a, b *job) int { return cmp.Compare(a.rec.Key, b.rec.Key) })
 	for _, j := range changed {
 		rec, d := c.editJob(j), offset(j.rec.UpdatedAt)
 		rec.UpdatedAt += d

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,7 +100,7 @@ func (s *state) taskJobsOf(j *job) (all []*job) {
 			all = append(all, taskJob)
 		}
 	}
-	slices.SortFunc(all, func(a, b *job) int { return cmpString(a.rec.Key, b.rec.Key) })
+	slices.SortFunc(all, func(a, b *job) int { return cmp.Compare(a.rec.Key, b.rec.Key) })
 	return all
 }
 

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -31,7 +32,7 @@ func (h *holds) tasksByHost(hosts []string) map[string][]*task {
 		for _, t := range h.placer.TasksOn(host) {
 			hosted = append(hosted, t.(*task))
 		}
-		slices.SortFunc(hosted, func(a, b *task) int { return cmpString(a.rec.Id, b.rec.Id) })
+		slices.SortFunc(hosted, func(a, b *task) int { return cmp.Compare(a.rec.Id, b.rec.Id) })
 		all[host] = hosted
 	}
 	return all
@@ -122,7 +123,7 @@ func (h *holds) addRestarted(m *hostHold) {
 			t.draining, m.remaining = true, append(m.remaining, t)
 		}
 	}
-	slices.SortFunc(m.remaining, func(a, b *task) int { return cmpString(a.rec.Id, b.rec.Id) })
+	slices.SortFunc(m.remaining, func(a, b *task) int { return cmp.Compare(a.rec.Id, b.rec.Id) })
 }
 
 // stageOf returns the stage of a drain in progress.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -51,7 +52,7 @@ func (sv *services) rebalanceAll() {
 			spread = append(spread, j)
 		}
 	}
-	slices.SortFunc(spread, func(a, b *job) int { return cmpString(a.rec.Key, b.rec.Key) })
+	slices.SortFunc(spread, func(a, b *job) int { return cmp.Compare(a.rec.Key, b.rec.Key) })
 	for _, j := range spread {
 		j.balance.wait, j.balance.notBefore = 0, 0
 		sv.rebalanceSoon(j)

@@ -56,16 +56,6 @@ func (j *job) usesDeploy(deploy uint32) bool {
 	return j.runs.byDeploy[deploy] > 0 || j.accepted.byDeploy[deploy] > 0
 }
 
-func cmpString(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
-}
-
 // activeRollout returns the rollout of an unfinished deploy that has started to move
 // instances, nil if there is none. Another deploy would interrupt it.
 func (j *job) activeRollout() *rollout {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
@@ -328,7 +329,7 @@ func (s *state) jobsWithUnreachable() (jobs []*job) {
 			jobs = append(jobs, j)
 		}
 	}
-	slices.SortFunc(jobs, func(a, b *job) int { return cmpString(a.rec.Key, b.rec.Key) })
+	slices.SortFunc(jobs, func(a, b *job) int { return cmp.Compare(a.rec.Key, b.rec.Key) })
 	return jobs
 }
 

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -157,7 +158,7 @@ func (ds dependents) add(j *job, d *deploy) {
 	for _, key := range flow.OtherJobs(d.class.spec) {
 		list := ds[key]
 		if i, ok := slices.BinarySearchFunc(list, j.rec.Key,
-			func(o *job, key string) int { return cmpString(o.rec.Key, key) }); !ok {
+			func(o *job, key string) int { return cmp.Compare(o.rec.Key, key) }); !ok {
 			ds[key] = slices.Insert(list, i, j)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // Reader reads a backup and verifies all of it.
@@ -168,12 +170,12 @@ func (r *Reader) Each(fn func(key string, value []byte) error) (Trailer, error) 
 // parseRecords calls fn for each record of the chunk at offset from, and checks the key order.
 func (r *Reader) parseRecords(from int64, content []byte, fn func(string, []byte) error) error {
 	for len(content) > 0 {
-		key, rest, ok := cutField(content)
-		if !ok {
+		key, keySize := protowire.ConsumeBytes(content)
+		if keySize < 0 {
 			return damagedf(from, "a key does not fit into its chunk, after %q", r.lastKey)
 		}
-		value, rest, ok := cutField(rest)
-		if !ok {
+		value, valueSize := protowire.ConsumeBytes(content[keySize:])
+		if valueSize < 0 {
 			return damagedf(from, "the value of %q does not fit into its chunk", key)
 		}
 		if r.records > 0 && string(key) <= r.lastKey {
@@ -185,17 +187,9 @@ func (r *Reader) parseRecords(from int64, content []byte, fn func(string, []byte
 		if err := fn(r.lastKey, value); err != nil {
 			return err
 		}
-		content = rest
+		content = content[keySize+valueSize:]
 	}
 	return nil
-}
-
-func cutField(b []byte) (field, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, false
-	}
-	return b[n : n+int(size)], b[n+int(size):], true
 }
 
 // verifyTrailer decodes the trailer and checks the byte count, checksum and record counts against the data read.

@@ -17,11 +17,11 @@ func (*sqliteFile) searchSQL(f search) (string, []any) {
 func ftsQuery(f search) string {
 	groups := f.groups
 	if len(f.any) > 0 {
-		var any []string
+		var alternatives []string
 		for _, t := range f.any {
-			any = append(any, string(t.appendText(nil)))
+			alternatives = append(alternatives, string(t.appendText(nil)))
 		}
-		groups = append([][]string{any}, groups...)
+		groups = append([][]string{alternatives}, groups...)
 	}
 	parts := make([]string, len(groups))
 	for i, g := range groups {

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
 
@@ -237,26 +239,18 @@ func wrapEOF(err error) error {
 
 func parseBlock(b []byte, fn func(key string, value []byte) error) error {
 	for len(b) > 0 {
-		key, rest, ok := cutField(b)
-		if !ok {
+		key, keySize := protowire.ConsumeBytes(b)
+		if keySize < 0 {
 			return fmt.Errorf("%w: a key does not fit", errBlock)
 		}
-		value, rest, ok := cutField(rest)
-		if !ok {
+		value, valueSize := protowire.ConsumeBytes(b[keySize:])
+		if valueSize < 0 {
 			return fmt.Errorf("%w: the value of %q does not fit", errBlock, key)
 		}
 		if err := fn(string(key), value); err != nil {
 			return err
 		}
-		b = rest
+		b = b[keySize+valueSize:]
 	}
 	return nil
-}
-
-func cutField(b []byte) (field, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, false
-	}
-	return b[n : n+int(size)], b[n+int(size):], true
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/flate"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // A chunk is a sequence of records, sorted by key: key and value, each after its length as a varint. Its
@@ -74,26 +75,18 @@ var errChunk = errors.New("a record does not fit into its chunk")
 // parseChunk calls fn for each record of a chunk. It returns fn's error, or errChunk if the chunk is invalid.
 func parseChunk(raw []byte, fn func(key string, value []byte) error) error {
 	for len(raw) > 0 {
-		key, rest, ok := cutField(raw)
-		if !ok {
+		key, keySize := protowire.ConsumeBytes(raw)
+		if keySize < 0 {
 			return errChunk
 		}
-		value, rest, ok := cutField(rest)
-		if !ok {
+		value, valueSize := protowire.ConsumeBytes(raw[keySize:])
+		if valueSize < 0 {
 			return errChunk
 		}
 		if err := fn(string(key), value); err != nil {
 			return err
 		}
-		raw = rest
+		raw = raw[keySize+valueSize:]
 	}
 	return nil
-}
-
-func cutField(b []byte) (content, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, false
-	}
-	return b[n : n+int(size)], b[n+int(size):], true
 }

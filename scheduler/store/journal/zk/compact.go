@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"
 )
@@ -250,7 +252,7 @@ func (c *compaction) emit(n int) error {
 		c.offsets[i] -= end
 	}
 	if len(c.raw) > 0 {
-		key, _, _ := cutField(c.raw)
+		key, _ := protowire.ConsumeBytes(c.raw)
 		c.firstKey = string(key)
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"hash/fnv"
 	"math"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // The widths of buckets.
@@ -174,12 +176,15 @@ func (b *Bucket) each(only string, yield func(job []byte, s *Sums)) error {
 	var s Sums
 	for _, rest := range b.Shards {
 		for len(rest) > 0 {
-			var job, values []byte
-			job, rest = cutField(rest)
-			values, rest = cutField(rest)
-			if values == nil {
+			job, jobSize := protowire.ConsumeBytes(rest)
+			if jobSize < 0 {
 				return errCorrupt
 			}
+			values, valuesSize := protowire.ConsumeBytes(rest[jobSize:])
+			if valuesSize < 0 {
+				return errCorrupt
+			}
+			rest = rest[jobSize+valuesSize:]
 			if only != "" && string(job) != only {
 				continue
 			}
@@ -194,15 +199,6 @@ func (b *Bucket) each(only string, yield func(job []byte, s *Sums)) error {
 		}
 	}
 	return nil
-}
-
-// cutField splits off a field that is preceded by its length. It returns nil if data ends too soon.
-func cutField(data []byte) (field, rest []byte) {
-	size, n := binary.Uvarint(data)
-	if n <= 0 || size > uint64(len(data)-n) {
-		return nil, nil
-	}
-	return data[n:][:size], data[n:][size:]
 }
 
 // AddTo adds the bucket's usage to jobs.
