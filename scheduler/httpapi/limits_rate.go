@@ -94,7 +94,7 @@ func (t *authAttempt) finish(status int) {
 func (t *authAttempt) refund() {
 	if t.charged {
 		t.charged = false
-		t.limits.failures.refund(t.address)
+		t.limits.failures.refund(t.address, t.limits.Now())
 	}
 }
 

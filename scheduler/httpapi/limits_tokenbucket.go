@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // maxCallers is the number of callers that a rateLimiter tracks. Beyond it, the least recently seen caller is evicted,
@@ -14,9 +16,9 @@ const maxCallers = 10_000
 
 // rateLimiter has a token bucket for each caller. A nil rateLimiter allows everything.
 type rateLimiter struct {
-	name  string  // in metrics
-	rate  float64 // per second
-	burst float64
+	name  string // in metrics
+	rate  rate.Limit
+	burst int
 
 	mu      sync.Mutex
 	buckets map[string]*list.Element
@@ -25,17 +27,17 @@ type rateLimiter struct {
 
 // bucket holds the remaining allowance of one caller.
 type bucket struct {
-	key    string
-	tokens float64
-	at     time.Time // when tokens was computed
+	key string
+	*rate.Limiter
 }
 
-// newRateLimiter allows rate requests per second, with a burst of rate*seconds. A rate of 0 means no limit.
-func newRateLimiter(name string, rate, seconds float64) *rateLimiter {
-	if rate <= 0 {
+// newRateLimiter allows perSecond requests per second, with a burst of perSecond*seconds. A rate of 0 means no limit.
+func newRateLimiter(name string, perSecond, seconds float64) *rateLimiter {
+	if perSecond <= 0 {
 		return nil
 	}
-	return &rateLimiter{name: name, rate: rate, burst: max(1, rate*seconds), buckets: map[string]*list.Element{}}
+	burst := max(1, int(math.Round(perSecond*seconds)))
+	return &rateLimiter{name: name, rate: rate.Limit(perSecond), burst: burst, buckets: map[string]*list.Element{}}
 }
 
 // take uses one unit of a caller's allowance, or returns how long the caller must wait.
@@ -45,49 +47,33 @@ func (l *rateLimiter) take(key string, now time.Time) (wait time.Duration) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := l.bucket(key, now)
-	if wait := l.waitTime(b); wait > 0 {
-		return wait
+	reservation := l.bucket(key, now).ReserveN(now, 1)
+	if wait = reservation.DelayFrom(now); wait > 0 {
+		reservation.CancelAt(now)
 	}
-	b.tokens--
-	return 0
+	return wait
 }
 
 // refund undoes a take.
-func (l *rateLimiter) refund(key string) {
+func (l *rateLimiter) refund(key string, now time.Time) {
 	if l == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e := l.buckets[key]; e != nil { // otherwise the caller's allowance is full again
-		b := e.Value.(*bucket)
-		b.tokens = min(l.burst, b.tokens+1)
+		e.Value.(*bucket).ReserveN(now, -1) // Reservation.Cancel does nothing once its time has passed
 	}
 }
 
-func (l *rateLimiter) waitTime(b *bucket) time.Duration {
-	if b.tokens >= 1 {
-		return 0
-	}
-	return time.Duration(math.Ceil((1 - b.tokens) / l.rate * float64(time.Second)))
-}
-
-func (l *rateLimiter) refill(b *bucket, now time.Time) {
-	b.tokens = min(l.burst, b.tokens+max(0, now.Sub(b.at).Seconds())*l.rate)
-	b.at = now
-}
-
-// bucket returns a caller's bucket, refilled up to now.
+// bucket returns a caller's bucket.
 func (l *rateLimiter) bucket(key string, now time.Time) *bucket {
 	if e := l.buckets[key]; e != nil {
 		l.recent.MoveToFront(e)
-		b := e.Value.(*bucket)
-		l.refill(b, now)
-		return b
+		return e.Value.(*bucket)
 	}
 	l.evict(now)
-	b := &bucket{key: key, tokens: l.burst, at: now}
+	b := &bucket{key: key, Limiter: rate.NewLimiter(l.rate, l.burst)}
 	l.buckets[key] = l.recent.PushFront(b)
 	return b
 }
@@ -101,8 +87,7 @@ func (l *rateLimiter) evict(now time.Time) {
 			return
 		}
 		b := e.Value.(*bucket)
-		l.refill(b, now)
-		if b.tokens < l.burst && len(l.buckets) < maxCallers {
+		if b.TokensAt(now) < float64(l.burst) && len(l.buckets) < maxCallers {
 			return
 		}
 		l.recent.Remove(e)

@@ -17,8 +17,8 @@ func TestLimit_RateAndBurst(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, l.take("ann", now))
 	require.Equal(t, 100*time.Millisecond, l.take("ann", now), "a rejected caller has not taken any")
 	require.Zero(t, l.take("bob", now), "another's are their own")
-	l.refund("ann")
-	l.refund("eve")
+	l.refund("ann", now)
+	l.refund("eve", now)
 	require.Zero(t, l.take("ann", now))
 	require.Equal(t, 100*time.Millisecond, l.take("ann", now))
 	now = now.Add(50 * time.Millisecond)
@@ -41,7 +41,7 @@ func TestLimit_RateAndBurst(t *testing.T) {
 	var none *rateLimiter
 	require.Nil(t, newRateLimiter("x", 0, 20))
 	require.Zero(t, none.take("ann", now))
-	none.refund("ann")
+	none.refund("ann", now)
 }
 
 func TestLimit_MemoryIsBounded(t *testing.T) {
