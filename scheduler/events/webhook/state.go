@@ -36,9 +36,6 @@ func (r *Runner) withDispatcher(ctx context.Context, fn func(*dispatcher)) bool 
 func (r *Runner) Deliveries(ctx context.Context, id string) (api.WebhookDeliveries, bool) {
 	var d api.WebhookDeliveries
 	ok := r.withDispatcher(ctx, func(dp *dispatcher) {
-		if w := dp.Engine.View().Webhook(id); w != nil && !w.Disabled && dp.subs[id] == nil {
-			dp.reload() // a new webhook whose event has not arrived yet
-		}
 		if s := dp.subs[id]; s != nil {
 			d = dp.liveState(s)
 		} else {
@@ -48,18 +45,29 @@ func (r *Runner) Deliveries(ctx context.Context, id string) (api.WebhookDeliveri
 	return d, ok
 }
 
-// savedState returns the saved state of a disabled webhook.
+// savedState returns the state of a webhook without a subscription: it is disabled, or so new that the dispatcher has
+// yet to see it.
 func (dp *dispatcher) savedState(id string) api.WebhookDeliveries {
-	c := dp.Engine.View().WebhookCursor(id)
-	d := api.WebhookDeliveries{Webhook: id, State: api.WebhookDisabled, Newest: dp.pos.String(),
-		Waiting:   len(c.GetPending()),
-		Delivered: c.GetDelivered(), Failed: c.GetFailed(), Untold: c.GetDropped(), Gaps: convertGaps(c.GetGaps()),
+	v := dp.Engine.View()
+	w, c := v.Webhook(id), v.WebhookCursor(id)
+	d := api.WebhookDeliveries{
+		Webhook:      id,
+		State:        api.WebhookDisabled,
+		Newest:       dp.pos.String(),
+		Waiting:      len(c.GetPending()),
+		Delivered:    c.GetDelivered(),
+		Failed:       c.GetFailed(),
+		Untold:       c.GetDropped(),
+		Gaps:         convertGaps(c.GetGaps()),
 		Attempts:     []api.WebhookAttempt{},
-		FailingSince: record.OptionalTime(c.GetFailingSince()), DeliveredAt: record.OptionalTime(c.GetDeliveredAt())}
-	if p := c.GetThrough(); p != nil {
-		d.Through = engine.IDAt(p).String()
-	} else if w := dp.Engine.View().Webhook(id); w != nil {
-		d.Through = engine.IDAt(w.From).String()
+		FailingSince: record.OptionalTime(c.GetFailingSince()),
+		DeliveredAt:  record.OptionalTime(c.GetDeliveredAt()),
+	}
+	if w != nil && !w.Disabled {
+		d.State = api.WebhookActive
+	}
+	if through := cmp.Or(c.GetThrough(), w.GetFrom()); through != nil {
+		d.Through = engine.IDAt(through).String()
 	}
 	return d
 }
@@ -67,14 +75,23 @@ func (dp *dispatcher) savedState(id string) api.WebhookDeliveries {
 // liveState returns the delivery state of an active subscription.
 func (dp *dispatcher) liveState(s *subscription) api.WebhookDeliveries {
 	now, clock := dp.nowMillis(), &dp.policy.clock
-	d := api.WebhookDeliveries{Webhook: s.hook.Id, State: api.WebhookActive, Through: s.through.String(),
-		Newest:  dp.pos.String(),
-		Reading: s.reader.source, NotRead: s.reader.problem, Waiting: s.entries + len(s.reader.pending),
+	d := api.WebhookDeliveries{
+		Webhook:      s.hook.Id,
+		State:        api.WebhookActive,
+		Through:      s.through.String(),
+		Newest:       dp.pos.String(),
+		Reading:      s.reader.source,
+		NotRead:      s.reader.problem,
+		Waiting:      s.entries + len(s.reader.pending),
 		UnderWay:     s.inFlight,
-		FailingSince: record.OptionalTime(clock.toWall(s.failingSince)), Delivered: s.counts.delivered,
-		Failed: s.counts.failed, Untold: s.counts.dropped,
-		Gaps: convertGaps(s.counts.gaps), DeliveredAt: record.OptionalTime(s.counts.deliveredAt),
-		Attempts: []api.WebhookAttempt{}}
+		Delivered:    s.counts.delivered,
+		Failed:       s.counts.failed,
+		Untold:       s.counts.dropped,
+		Gaps:         convertGaps(s.counts.gaps),
+		Attempts:     []api.WebhookAttempt{},
+		FailingSince: record.OptionalTime(clock.toWall(s.failingSince)),
+		DeliveredAt:  record.OptionalTime(s.counts.deliveredAt),
+	}
 	if s.atTail {
 		d.Through = dp.pos.String()
 	}
@@ -86,10 +103,15 @@ func (dp *dispatcher) liveState(s *subscription) api.WebhookDeliveries {
 	}
 	oldest := int64(0)
 	held := func(q *queue) api.HeldJob {
-		h := api.HeldJob{Job: q.job, Event: q.head().id.String(), Waiting: len(q.entries),
-			Attempts: int(q.head().attempts), Error: q.err,
-			Since:   *record.OptionalTime(max(clock.toWall(q.failingSince), 1)),
-			RetryAt: *record.OptionalTime(clock.toWall(max(q.retryAt, now)))}
+		h := api.HeldJob{
+			Job:      q.job,
+			Event:    q.head().id.String(),
+			Waiting:  len(q.entries),
+			Attempts: int(q.head().attempts),
+			Error:    q.err,
+			Since:    time.UnixMilli(clock.toWall(q.failingSince)).UTC(),
+			RetryAt:  time.UnixMilli(clock.toWall(max(q.retryAt, now))).UTC(),
+		}
 		if d.RetryAt != nil && d.RetryAt.After(h.RetryAt) {
 			h.RetryAt = *d.RetryAt
 		}
@@ -109,10 +131,17 @@ func (dp *dispatcher) liveState(s *subscription) api.WebhookDeliveries {
 	d.Held = d.Held[:min(len(d.Held), maxHeldShown)]
 	d.Oldest = record.OptionalTime(oldest)
 	for _, a := range s.recent {
-		d.Attempts = append(d.Attempts, api.WebhookAttempt{At: *record.OptionalTime(clock.toWall(a.at)),
-			Event: a.event.String(), Type: api.EventPrefix + a.typ, Job: a.job,
-			Attempt: int(a.number), Delivered: a.outcome.delivered, Status: a.outcome.status, Error: a.outcome.err,
-			Took: api.Duration(a.outcome.took.Round(time.Microsecond))})
+		d.Attempts = append(d.Attempts, api.WebhookAttempt{
+			At:        time.UnixMilli(clock.toWall(a.at)).UTC(),
+			Event:     a.event.String(),
+			Type:      api.EventPrefix + a.typ,
+			Job:       a.job,
+			Attempt:   int(a.number),
+			Delivered: a.outcome.delivered,
+			Status:    a.outcome.status,
+			Error:     a.outcome.err,
+			Took:      api.Duration(a.outcome.took.Round(time.Microsecond)),
+		})
 	}
 	return d
 }
@@ -126,7 +155,7 @@ func convertGaps(list []*record.WebhookGap) []api.WebhookGap {
 		out = append(out, api.WebhookGap{
 			After:   engine.IDAt(g.After).String(),
 			Through: engine.IDAt(g.Through).String(),
-			At:      *record.OptionalTime(max(g.At, 1)),
+			At:      time.UnixMilli(g.At).UTC(),
 		})
 	}
 	return out
@@ -139,20 +168,20 @@ const testType = "webhook.test"
 // available again and waiting events are retried immediately.
 func (r *Runner) Test(ctx context.Context, w *record.Webhook, actor string) api.WebhookTest {
 	id := "test-" + strings.ToLower(rand.Text()[:12])
-	t := api.WebhookTest{Event: id}
 	select {
 	case r.tests <- struct{}{}:
 		defer func() { <-r.tests }()
 	default:
-		t.Error = fmt.Sprintf("%d tests are in progress: try again", maxTests)
-		return t
+		return api.WebhookTest{Event: id, Error: fmt.Sprintf("%d tests are in progress: try again", maxTests)}
 	}
-	o := r.send(ctx, w,
-		[]payload{{id: id, to: api.Recipients(w.Url),
-			events: []*record.Event{{Type: testType, At: time.Now().UnixMilli(),
-				Object: w.Id, Actor: actor, Message: "Test notification from Perigee"}}}})
-	t.Delivered, t.Status, t.Body, t.Error, t.Took = o.delivered, o.status, o.body, o.err,
-		api.Duration(o.took.Round(time.Microsecond))
+	event := &record.Event{
+		Type:    testType,
+		At:      time.Now().UnixMilli(),
+		Object:  w.Id,
+		Actor:   actor,
+		Message: "Test notification from Perigee",
+	}
+	o := r.send(ctx, w, []payload{{id: id, to: api.Recipients(w.Url), events: []*record.Event{event}}})
 	if o.delivered {
 		r.withDispatcher(ctx, func(dp *dispatcher) {
 			if s := dp.subs[w.Id]; s != nil {
@@ -163,5 +192,12 @@ func (r *Runner) Test(ctx context.Context, w *record.Webhook, actor string) api.
 			}
 		})
 	}
-	return t
+	return api.WebhookTest{
+		Event:     id,
+		Delivered: o.delivered,
+		Status:    o.status,
+		Body:      o.body,
+		Error:     o.err,
+		Took:      api.Duration(o.took.Round(time.Microsecond)),
+	}
 }

@@ -13,7 +13,7 @@ import (
 
 // wave is the tasks that wait for placement together.
 type wave struct {
-	first, last int // instances; both are -1 for a run
+	first, last int // instances; unused for a run
 	size        int
 	placed      int
 }
@@ -101,7 +101,7 @@ func (p *planner) reportNoFit(f *placement.Trial, w wave) {
 	p.Fit.StopFirst = nil
 	p.Fit.Summary = fmt.Sprintf("%d of %d tasks that start together can be placed", w.placed, w.size)
 	switch {
-	case w.first < 0:
+	case p.spec.Kind != api.KindService:
 		p.Fit.Summary = "a run cannot be placed now"
 	case w.first == w.last:
 		p.Fit.Summary = fmt.Sprintf("instance %d cannot be placed", w.first)
@@ -143,7 +143,7 @@ func (t *trial) placeAll() *wave {
 	case t.spec.Kind != api.KindService:
 		t.Fit.Needs = 1
 		if !t.Place() {
-			return &wave{first: -1, last: -1, size: 1}
+			return &wave{size: 1}
 		}
 		return nil
 	case t.keepsTasks():
@@ -190,6 +190,8 @@ func (t *trial) vacateLeftovers(instance int) {
 // keepsTasks reports whether the existing tasks continue.
 func (p *planner) keepsTasks() bool { return p.Action != api.PlanDeploy }
 
+// specOf returns the spec of a task, or nil if its deploy is gone or cannot be read. That must not fail the plan, since
+// the task may belong to another job.
 func (p *planner) specOf(t *record.Task) *api.Spec {
 	d := p.state.Deploy(t.Job, t.Deploy)
 	if d == nil {
