@@ -52,6 +52,7 @@ require (
 	golang.org/x/sync v0.24.0
 	golang.org/x/sys v0.49.0
 	golang.org/x/term v0.47.0
+	golang.org/x/time v0.16.0
 	google.golang.org/protobuf v1.36.12
 	modernc.org/sqlite v1.62.0
 	mvdan.cc/sh/v3 v3.13.1
@@ -66,8 +67,6 @@ require (
 	github.com/opencontainers/runtime-spec v1.2.1
 	github.com/yuin/goldmark v1.8.7
 )
-
-require golang.org/x/time v0.16.0 // indirect
 
 require (
 	github.com/BurntSushi/toml v1.6.0 // indirect

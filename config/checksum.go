@@ -195,7 +195,7 @@ var (
 func findChecksum(text, name string) (string, error) {
 	var only string
 	n := 0
-	for line := range strings.Lines(string(strict.ToUTF8OrRaw([]byte(text)))) {
+	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		sum, file := "", ""
 		if m := checksumLine().FindStringSubmatch(line); m != nil {
