@@ -20,7 +20,7 @@ func testDeploy_NeverFits(t *testing.T) {
 		return strings.Contains(w.must("explain", job), "cpus")
 	})
 	require.Contains(t, w.must("status", job), "needs 1000.01 with its executor")
-	require.Contains(t, w.must("job", "list", "--team", "shop"), "does not fit on the only agent")
+	require.Contains(t, w.must("job", "list", "--team", "shop"), "No agent is large enough")
 
 	job = "shop/test/elsewhere"
 	r = w.run("deploy", "--detach", w.jobFile("elsewhere", service+`constraints: ["rack in (nowhere)"]`))

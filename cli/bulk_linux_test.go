@@ -120,7 +120,7 @@ func testStatus_ReportsGroups(t *testing.T) {
 	require.NotContains(t, w.must("status", "shop/test/app"), id)
 	w.must("scale", "shop/test/app", "3")
 	w.must("deploy", w.jobFile("unrelated", service))
-	require.Regexp(t, `failed change .*shop/test/new.*\n  perigee deploy-group show `+id, w.must("status"))
+	require.Regexp(t, `failed change.*\n.*shop/test/new.*\n.*\n  \$ perigee deploy-group show `+id, w.must("status"))
 	require.Contains(t, w.metrics(), alert)
 
 	w.must("deploy", old)

@@ -13,11 +13,11 @@ import (
 func TestTerminal_ChangesOnlyWhatWasConfirmed(t *testing.T) {
 	t.Parallel()
 	job := func(name string, intent uint64) api.Job {
-		return api.Job{Job: "web/prod/" + name, Kind: api.KindService, IntentRevision: intent}
+		return api.Job{Job: "web/prod/" + name, Kind: api.KindService, IntentRevision: intent, Production: true}
 	}
 	for command, wantWrite := range map[string]string{
 		"pause web/prod/*": "POST /v1/jobs/web/prod/b/pause",
-		"pause web/prod/a": "", "remove web/prod/a": "", "scale web/prod/a 0": "", "restart web/prod/a": "",
+		"pause web/prod/a": "", "job remove web/prod/a": "", "scale web/prod/a 0": "", "restart web/prod/a": "",
 	} {
 		p := openPTY(t)
 		r := newFakeAPI(t, map[string]any{

@@ -27,15 +27,15 @@ type contextUser struct {
 func newContextUser(t *testing.T) *contextUser {
 	u := &contextUser{T: t, dir: t.TempDir()}
 	var urls []string
-	for _, name := range []string{"qa", "prod", "old", "open"} {
+	for _, name := range []string{"qa", "prod", "unnamed", "open"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 			switch {
-			case r.URL.Path == "/v1/login" && name != "old":
-				json.NewEncoder(w).Encode(api.Login{Cluster: name, TokenRequired: name != "open"})
+			case r.URL.Path == "/v1/login":
+				json.NewEncoder(w).Encode(api.Login{Cluster: strings.TrimPrefix(name, "unnamed"), TokenRequired: name != "open"})
 			case r.URL.Path == "/v1/tokens/init" && token != "first":
 				json.NewEncoder(w).Encode(api.WrittenToken{Text: "first"})
-			case token == "wrong" || token == "" && name == "old":
+			case token == "wrong":
 				w.WriteHeader(http.StatusUnauthorized)
 			case token == "moved" && name == "qa":
 				http.Redirect(w, r, u.urls.Replace("@open/v1/whoami"), http.StatusFound)
@@ -75,7 +75,7 @@ func TestContexts_SelectClusterAndToken(t *testing.T) {
 	t.Parallel()
 	u := newContextUser(t)
 	u.expect("token whoami --api @open", 0, "open<>")
-	u.expect("token init --save --code 1 --api @old --token x", 0, "is in context 127.0.0.1:")
+	u.expect("token init --save --code 1 --api @unnamed --token x", 0, "is in context 127.0.0.1:")
 	for _, c := range []struct {
 		settings string
 		code     int
@@ -85,7 +85,7 @@ func TestContexts_SelectClusterAndToken(t *testing.T) {
 		{"PERIGEE_CONTEXT=qa", 0, "qa<q>"},
 		{"PERIGEE_CONTEXT=prod --context qa", 0, "qa<q>"},
 		{"PERIGEE_CONTEXT=prod --api @qa", 0, "qa<q>"},
-		{"--api @old", 0, "old<first>"},
+		{"--api @unnamed", 0, "unnamed<first>"},
 		{"--api @prod/other", 0, "prod<>"},
 		{"--token x", 0, "prod<x>"},
 		{"PERIGEE_API=@qa", 0, "selects @qa, not the current context prod (@prod)\nqa<q>"},
@@ -140,8 +140,8 @@ func TestContexts_Lifecycle(t *testing.T) {
 	u.expect("token whoami", 0, "qa<first>")
 	u.expect("context remove qa", 0, "No context is current")
 	u.expect("context show", codeNotFound, "without a context")
-	u.expect("PERIGEE_API=@prod login @old <o", 0, "unset PERIGEE_API")
-	u.expect("token whoami", 0, "old<o>")
+	u.expect("PERIGEE_API=@prod login @unnamed <o", 0, "unset PERIGEE_API")
+	u.expect("token whoami", 0, "unnamed<o>")
 }
 
 func TestContexts_File(t *testing.T) {

@@ -52,7 +52,7 @@ func TestJobStatus_IsTheSameInAllCommands(t *testing.T) {
 	t.Parallel()
 	const job = "web/devel/hello"
 	r := newFakeAPI(t, map[string]any{
-		"GET " + helloPath: api.Job{Job: job, Kind: api.KindBatch, State: "idle", Status: "failed",
+		"GET " + helloPath: api.Job{Job: job, Kind: api.KindBatch, State: "idle", Health: "failed",
 			Spec: &api.Spec{}},
 		"GET " + helloPath + "/tasks": api.Page[api.Task]{}, "GET /v1/jobs": api.Page[api.Job]{},
 		"GET " + helloPath + "/runs": api.Page[api.Run]{Items: []api.Run{{ID: "r-1", State: "waiting"}}},

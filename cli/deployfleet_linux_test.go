@@ -250,7 +250,8 @@ func TestIndependent_ShowsOneCauseOnce(t *testing.T) {
 		w.must("deploy", w.jobFile("w00", fleetWorker+secondVersion))
 		w.must("deploy", "--independent", w.fleetDir(copies(2, fleetWorker)))
 		out := w.expect(10, "`perigee bounce`", "deploy", "--independent", w.fleetDir(copies(3, oversized(fleetWorker))))
-		require.Contains(t, out, "failed:\n  shop/test/w00  shop/test/w01\n")
+		require.Contains(t, out, "failed:\n  shop/test/w00  shop/test/w01  shop/test/w02\n")
+		require.Equal(t, 1, strings.Count(out, "No agent is large enough"))
 	})
 }
 

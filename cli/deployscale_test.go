@@ -46,7 +46,7 @@ func TestDeploy_WaitsForScaledInstances(t *testing.T) {
 		"deadline": {api.Job{Instances: 2, Tasks: api.Counts{Pending: 2}, Spec: overdue, Pending: pending}, nil,
 			codeDeployFailed, "0 of 2 instances ready; 1 pending: no capacity"},
 		"slow stop": {api.Job{Instances: 2, Tasks: api.Counts{Ready: 2, Running: 2, Stopping: 1, Failing: 1},
-			Spec: overdue}, nil, 0, "surplus tasks have not stopped yet"},
+			Spec: overdue, Scale: &api.ScaleStatus{Ready: 2, Surplus: 1}}, nil, 0, "surplus tasks have not stopped yet"},
 		"timeout": {api.Job{Instances: 2, Tasks: one}, []string{"--timeout", "2s"},
 			codeTimedOut, "is still in progress after 2s"},
 		"paused":   {api.Job{Instances: 2, Paused: true}, nil, 0, "start after `perigee resume web/devel/hello`"},

@@ -99,12 +99,12 @@ func TestAgents_Choose(t *testing.T) {
 		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "GET /v1/events": []*api.Deploy{},
 	})
 	for command, want := range map[string]string{
-		"agents":                                "10.0.0.0 10.0.0.1 shop1.example.com",
-		"agents rack=r1":                        "10.0.0.0 10.0.0.1",
-		"agents --held":                         "10.0.0.0 10.0.0.1",
-		"agents --where rack!=r1":               "shop1.example.com",
-		"agents 10.0.0.1 S9":                    "10.0.0.1 shop1.example.com",
-		"agents rack=r1 --where host!=10.0.0.1": "10.0.0.0",
+		"agent list":                                "10.0.0.0 10.0.0.1 shop1.example.com",
+		"agent list rack=r1":                        "10.0.0.0 10.0.0.1",
+		"agent list --held":                         "10.0.0.0 10.0.0.1",
+		"agent list --where rack!=r1":               "shop1.example.com",
+		"agent list 10.0.0.1 S9":                    "10.0.0.1 shop1.example.com",
+		"agent list rack=r1 --where host!=10.0.0.1": "10.0.0.0",
 	} {
 		code, out, errs := r.run(strings.Fields(command)...)
 		require.Zero(t, code, "%s: %s", command, errs)
@@ -120,12 +120,12 @@ func TestAgents_Choose(t *testing.T) {
 	require.Equal(t, "Drained agents: 1 empty, 1 with 2 tasks left\n", errs)
 
 	for command, want := range map[string]string{
-		"agents shop1":                   "did you mean shop1.example.com?",
-		"agents drian":                   "did you mean `perigee agent drain`?",
-		"agents rack=r7":                 "no agent with rack=r7",
-		"agents shop1.example.com -w":    "not drained: shop1.example.com",
-		"agents --where rack~r1":         "--where: constraint",
-		"agents --watch --where rack=r2": "not drained: shop1.example.com",
+		"agent list shop1":                   "did you mean shop1.example.com?",
+		"agent list drian":                   "did you mean `perigee agent drain`?",
+		"agent list rack=r7":                 "no agent with rack=r7",
+		"agent list shop1.example.com -w":    "not drained: shop1.example.com",
+		"agent list --where rack~r1":         "--where: constraint",
+		"agent list --watch --where rack=r2": "not drained: shop1.example.com",
 	} {
 		code, _, errs := r.run(strings.Fields(command)...)
 		require.NotZero(t, code, command)

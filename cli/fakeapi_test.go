@@ -25,6 +25,16 @@ type fakeAPI struct {
 	keys      []string       // Idempotency-Key of writes, which plans are not
 }
 
+// emptyCluster has the responses to requests that many commands send on the side.
+var emptyCluster = map[string]any{
+	"GET /v1/whoami":       api.Caller{ProductionStages: api.DefaultProductionStages()},
+	"GET /v1/repositories": api.Page[api.Repository]{},
+	"GET /v1/holds":        api.Page[api.HeldWork]{},
+	"GET /v1/quarantines":  api.Page[api.Quarantine]{},
+	"GET /v1/volumes":      api.Page[api.PersistentVolume]{},
+	"GET /v1/summary":      api.Summary{},
+}
+
 func newFakeAPI(t *testing.T, responses map[string]any) *fakeAPI {
 	t.Helper()
 	r := &fakeAPI{T: t, responses: responses}
@@ -43,6 +53,9 @@ func (r *fakeAPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	}
 	response, ok := r.responses[q.Method+" "+q.URL.Path]
 	r.mu.Unlock()
+	if !ok {
+		response, ok = emptyCluster[q.Method+" "+q.URL.Path]
+	}
 	if respond, isComputed := response.(func(*http.Request) any); isComputed {
 		response = respond(q)
 	}

@@ -23,7 +23,8 @@ message, author, link or Git hash. All words must match. The best matches come f
 			if err != nil {
 				return err
 			}
-			err = list(a.output, found.Items, "Nothing matches. Older records are in `perigee history`.",
+			err = list(a.output, found.Items,
+				"Nothing matches. Older records are in the history: see `perigee history --help`.",
 				[]string{"KIND", "NAME", "STATE", "MATCHED", "ABOUT"}, func(r api.SearchResult) []string {
 					return []string{string(r.Kind), r.Title, a.state(r.State), r.Matched, r.Detail}
 				})

@@ -57,13 +57,13 @@ func TestForeignCommands(t *testing.T) {
 	for _, c := range []struct{ typed, shown string }{
 		{"--version", "perigee "},
 		{"list", "web/prod/shop"}, {"ls", "web/prod/sum"},
-		{"jobs web/prod/sum", "web/prod/sum"},
-		{"jobs -o wide", "REVISION"},
-		{"ps", "t-1"}, {"tasks web/prod/shop -o wide", "S7"},
-		{"nodes", "10.0.0.6"}, {"agents 10.0.0.7", "rack=r2"}, {"agents S7", "t-1"},
+		{"job list web/prod/sum", "web/prod/sum"},
+		{"job list -o wide", "REVISION"},
+		{"ps", "t-1"}, {"task list web/prod/shop -o wide", "S7"},
+		{"nodes", "10.0.0.6"}, {"agent show 10.0.0.7", "rack=r2"}, {"agent show S7", "t-1"},
 		{"describe web/prod/shop", "RESTARTS"},
 		{"validate -f " + file, "a/b/c"}, {"render -f " + file, "a/b/c"},
-		{"runs web/prod/shop", "perigee task list web/prod/shop"},
+		{"run list web/prod/shop", "perigee task list web/prod/shop"},
 	} {
 		code, out, errs := r.run(strings.Fields(c.typed)...)
 		require.Zero(t, code, "%s: %s", c.typed, errs)
@@ -75,7 +75,7 @@ func TestForeignCommands(t *testing.T) {
 	for _, verb := range []string{"apply", "delete", "rm"} {
 		code, out, _ := r.run(verb, "--help")
 		require.Zero(t, code)
-		require.Regexp(t, "perigee (deploy|remove) ", out, verb)
+		require.Regexp(t, "perigee (deploy|rm) ", out, verb)
 	}
 }
 
@@ -107,11 +107,11 @@ func TestAdvice_FitsTheKindOfJob(t *testing.T) {
 	t.Parallel()
 	r := newSampleAPI(t)
 	for command, advice := range map[string]string{
-		"restart web/prod/shop": "`perigee bounce web/prod/shop` replaces all",
-		"restart web/prod/sum":  "`perigee run web/prod/sum` starts one",
-		"kill web/prod/shop":    "`perigee pause web/prod/shop --tasks` stops all",
-		"kill web/prod/sum":     "`perigee run list web/prod/sum` lists them",
-		"task web/prod/sum":     "`perigee run list web/prod/sum` lists them",
+		"restart web/prod/shop":  "`perigee bounce web/prod/shop` replaces all",
+		"restart web/prod/sum":   "`perigee run web/prod/sum` starts one",
+		"kill web/prod/shop":     "`perigee pause web/prod/shop --tasks` stops all",
+		"kill web/prod/sum":      "`perigee run list web/prod/sum` lists them",
+		"task show web/prod/sum": "`perigee run list web/prod/sum` lists them",
 	} {
 		code, _, errs := r.run(strings.Fields(command)...)
 		require.Equal(t, codeUsage, code, command)

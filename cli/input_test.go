@@ -53,7 +53,7 @@ func TestFlagsAsPeopleWriteThem(t *testing.T) {
 		{`"keep":"48h"`, []string{"webhook", "rotate", "w1", "--keep", "2d"}},
 		{"state=failed%2Clost", []string{"history", "task", "list", "--state", "failed, lost"}},
 		{"type=job.removed%2Ctask.%2A", []string{
-			"history", "events", "--type", "job.removed, task.*,", "--since", "1d12h",
+			"history", "event", "list", "--type", "job.removed, task.*,", "--since", "1d12h",
 		}},
 	} {
 		require.Contains(t, captureRequests(t, nil, c.args...), c.want, "%q", c.args)
@@ -95,9 +95,9 @@ func TestMessagesAreShort(t *testing.T) {
 		{"job: " + long + "\n" + long + ": {" + long + ": 1}\n", "-o", "json", "validate", "-"},
 		{"job: [" + long + "\n", "validate", "-"},
 		{"job: " + strings.Repeat("a word ", 10_000) + "\n", "validate", "-"},
-		{"", long}, {"", "jobs", "--" + long}, {"", "validate", long}, {"", "pause", "web/prod/a", "--for", long},
-		{"", "runs", long},
-		{"", "history", "tasks", "--from", long}, {"", "scale", "web/prod/a", strings.Repeat("1 ", 50_000)},
+		{"", long}, {"", "job", "list", "--" + long}, {"", "validate", long}, {"", "pause", "web/prod/a", "--for", long},
+		{"", "run", "list", long},
+		{"", "history", "task", "list", "--from", long}, {"", "scale", "web/prod/a", strings.Repeat("1 ", 50_000)},
 		{"", "run", "web/prod/a", "-p", long},
 		{"", "render", "-", "--set", long},
 	} {

@@ -34,7 +34,7 @@ func TestTooManyRequests(t *testing.T) {
 	t.Cleanup(s.Close)
 	run := func() (string, int) {
 		var out bytes.Buffer
-		code := cli.Run(t.Context(), []string{"--api", s.URL, "jobs"},
+		code := cli.Run(t.Context(), []string{"--api", s.URL, "job", "list"},
 			cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
 		return out.String(), code
 	}

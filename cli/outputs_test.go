@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -98,9 +99,9 @@ func TestOutputs_ControlCharactersInNames(t *testing.T) {
 	}))
 	defer server.Close()
 	dir := t.TempDir()
-	for _, flags := range [][]string{nil, {"--all", "--to", dir}} {
+	for _, args := range [][]string{{"list"}, {"download", "--all", "--to", dir}} {
 		var out strings.Builder
-		code := Run(t.Context(), append([]string{"output", "download", "t-1", "--api", server.URL}, flags...),
+		code := Run(t.Context(), slices.Concat([]string{"output"}, args, []string{"t-1", "--api", server.URL}),
 			Streams{In: strings.NewReader(""), Out: &out, Err: &out})
 		require.Zero(t, code, out.String())
 		require.NotContains(t, out.String(), "\x1b")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,15 +27,14 @@ func TestUsage_OfAnUnknownTeamOrJobIsAnError(t *testing.T) {
 	}
 }
 
-func TestWasted_OfAnUnknownTeamOrJobIsEmptyWithAWarning(t *testing.T) {
+func TestWasted_OfAnUnknownTeamOrJobFails(t *testing.T) {
 	t.Parallel()
 	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{},
 		"GET /v1/usage/waste": api.WasteReport{}, "GET /v1/quotas/web": api.Quota{Team: "web"}})
-	for filter, warns := range map[string]bool{"--team=wbe": true, "web/prod/nope": true, "--team=web": false} {
+	for filter, want := range map[string]int{"--team=wbe": codeNotFound, "web/prod/nope": codeNotFound, "--team=web": 0} {
 		code, out, errs := r.run("top", "--wasted", "-o", "json", filter)
-		require.Zero(t, code, errs)
-		require.Contains(t, out, `"items"`)
-		require.Equal(t, warns, errs != "", "%s: %s", filter, errs)
+		require.Equal(t, want, code, "%s: %s", filter, errs)
+		require.Equal(t, want == 0, strings.Contains(out, `"items"`), filter)
 	}
 }
 

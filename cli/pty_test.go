@@ -139,7 +139,7 @@ func TestTerminal_PromptsBeforeAllInstancesStopOrRestart(t *testing.T) {
 	const job, path = "web/prod/hello", "/v1/jobs/web/prod/hello"
 	newAPI := func() *fakeAPI {
 		return newFakeAPI(t, map[string]any{
-			"GET " + path:              api.Job{Job: job, Kind: api.KindService, Instances: 4},
+			"GET " + path:              api.Job{Job: job, Kind: api.KindService, Instances: 4, Production: true},
 			"POST " + path + "/pause":  api.Written{Changed: true},
 			"POST " + path + "/bounce": api.WrittenDeploy{Deploy: *endedDeploy(api.DeploySucceeded, ""), Changed: true},
 		})

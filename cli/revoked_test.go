@@ -63,9 +63,9 @@ func TestFollowing_EndsWithTheToken(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "endpoints")
 	for _, args := range []string{
-		"events -f", "endpoints web/prod/site --watch",
-		"endpoints web/prod/site --watch -t haproxy-servers --file " + file,
-		"deploys web/prod/site 1 --watch", "logs -f t1",
+		"event list -f", "endpoint list web/prod/site --watch",
+		"endpoint list web/prod/site --watch -t haproxy-servers --file " + file,
+		"deploy show web/prod/site 1 --watch", "logs -f t1",
 	} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()

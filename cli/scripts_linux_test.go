@@ -27,14 +27,14 @@ func testErrors_ExitStatuses(t *testing.T) {
 		{"status not-a-job", 2, "team/stage/name"},
 		{"scale " + job + " many", 2, "is not a number of instances"},
 		{"scale " + job + " -1", 2, "must be 0 or more"},
-		{"-o xml jobs", 2, "json or yaml"},
+		{"-o xml job list", 2, "json or yaml"},
 		{"deploy /no/such/file.yaml", 3, "no such file"},
 		{"scale " + job + " 1000000", 3, "it must be from 0 to"},
 		{"status web/test/none", 4, "there is no job web/test/none"},
-		{"task none", 4, "there is no task none"},
+		{"task show none", 4, "there is no task none"},
 		{"logs " + job, 4, "perigee explain"},
 		{"run " + job, 5, "service"},
-		{"--api " + bubble.ClosedAddress + " jobs", 6, "PERIGEE_API"},
+		{"--api " + bubble.ClosedAddress + " job list", 6, "PERIGEE_API"},
 		{"deploy --timeout 5s " + w.jobFile("web", oversized(service)), 124,
 			"still in progress"},
 	} {
@@ -64,8 +64,8 @@ func testOutput_JSON(t *testing.T) {
 	var agents []api.Agent
 	require.NoError(t, json.Unmarshal([]byte(w.must("agent", "list", "-o", "json")), &agents))
 	require.NotEmpty(t, agents)
-	for _, command := range []string{"status", "explain", "deploys"} {
-		require.True(t, json.Valid([]byte(w.must(command, job, "-o", "json"))), command)
+	for _, command := range []string{"status", "explain", "deploy list"} {
+		require.True(t, json.Valid([]byte(w.must(append(strings.Fields(command), job, "-o", "json")...))), command)
 	}
 	var problem api.Problem
 	require.NoError(t, json.Unmarshal([]byte(w.run("status", "web/test/none", "-o", "json").stderr), &problem))

@@ -45,7 +45,7 @@ func TestStateRestore_Offline(t *testing.T) {
 	require.Contains(t, errs, "2027-03-01 02:03:04 UTC of cluster north, incarnation abcd, entry 42")
 	require.Contains(t, errs, "warning: Mesos was not queried")
 	require.NoDirExists(t, dir, "nothing is made before it is agreed to")
-	code, out, errs := r.run(append(args, "--offline", "--dry-run")...)
+	code, out, errs := r.run(append(args, "--offline", "--plan")...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "Nothing was changed.")
 	require.NoDirExists(t, dir)

@@ -31,7 +31,7 @@ func TestStatus_BeginsWithTheImpact(t *testing.T) {
 				{Level: api.ImpactDown, Total: 1, Production: 1}, {Level: api.ImpactFailedChange, Total: 2},
 			},
 			Impacts: []api.Impact{
-				{Level: api.ImpactDown, Wanted: 2, More: 1, Cause: api.Attention{Job: "web/prod/shop", Message: "oom"}},
+				{Level: api.ImpactDown, Wanted: 2, MoreCauses: 1, Cause: api.Attention{Job: "web/prod/shop", Message: "oom"}},
 				{Level: api.ImpactFailedChange, Cause: api.Attention{Repository: "ops", Message: "bad file"}},
 			},
 		},
@@ -39,13 +39,15 @@ func TestStatus_BeginsWithTheImpact(t *testing.T) {
 	for _, args := range [][]string{{"status"}, {"status", "--cluster"}} {
 		code, out, errs := r.run(args...)
 		require.Zero(t, code, errs)
-		require.Regexp(t, `^1 down \(1 in production\), 2 failed changes\n`, out)
-		require.Regexp(t, `web/prod/shop +down, 0/2 ready +- +oom \(and 1 other problem\)
-  perigee explain web/prod/shop
-repository ops +failed change +- +bad file
-  perigee repository show ops
+		require.Regexp(t, `web/prod/shop  down, 0/2 ready, and 1 other problem
+  oom
+
+repository ops  failed change
+  bad file
 and 1 more`, out)
 	}
+	_, out, _ := r.run("status")
+	require.Regexp(t, `^1 down \(1 in production\), 2 failed changes\n`, out)
 }
 
 func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {
@@ -55,7 +57,7 @@ func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {
 	code, out, errs := newFakeAPI(t, map[string]any{
 		"GET /v1/jobs/" + job: api.Job{Job: job, Kind: api.KindService, State: "waiting",
 			LatestDeploy: &api.Deploy{Number: 1, State: api.DeployFailed, Reason: "instance 0: " + message},
-			Attention:    []api.Attention{{Message: "1 task keeps failing: " + message}, {Message: message}}},
+			Attention:    []api.Attention{{Message: "1 task keeps failing: " + message}}},
 		"GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{Items: []api.Task{failed, failed, failed,
 			{ID: "t-4", Job: job, Instance: new(0), State: "running", Status: "failing", Restarts: 3,
 				Host: "host-1", Ports: map[string]uint32{"http": 31000}}}},

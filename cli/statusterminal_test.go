@@ -122,18 +122,19 @@ func TestJobList_ShowsHealthAndCauseOnATerminal(t *testing.T) {
 	require.NotContains(t, text, "checkout-1")
 }
 
-func TestStatus_OnlyAddsToTheOutputForScripts(t *testing.T) {
+func TestStatus_GivesAPipeTheSameWordsInFull(t *testing.T) {
 	t.Parallel()
-	_, out, _ := clusterWithProblems(t, 39, "It crashes.").run("status")
-	require.Regexp(t, `NEEDS ATTENTION +IMPACT +SINCE +CAUSE
-\S+checkout-0 +down, 0/2 ready +- +2 tasks keep failing: `+crash+`
-  perigee explain \S+
-  cause: It crashes.
-`, out)
-	require.Regexp(t, `JOB +KIND +STATE +TASKS +DEPLOY +NOTE
-\S+checkout-0 +service +deploying +0/2 ready +1234 rolled back +2 tasks keep failing: .*; health: down
-`, out)
+	_, shown, _ := onTerminal(t, clusterWithProblems(t, 1, "It crashes."), "job", "list")
+	_, piped, _ := clusterWithProblems(t, 1, "It crashes.").run("job", "list")
+	require.Contains(t, piped, "down")
+	require.Equal(t, strings.Fields(shown), strings.Fields(piped))
+
+	long := strings.Repeat("very ", 40) + "long."
+	_, out, _ := clusterWithProblems(t, 39, long).run("status")
+	require.Contains(t, out, long+"\n", "nothing is wrapped or cut")
+	require.Regexp(t, `JOB +KIND +HEALTH +TASKS +DEPLOY +NOTE\n\S+checkout-0 +service +down +0/2 ready`, out)
 	require.Contains(t, out, "checkout-38")
+	require.NotContains(t, out, "\x1b")
 }
 
 func TestStatusOnTerminal_LeadsWithTheCauseOfAJob(t *testing.T) {
@@ -178,7 +179,6 @@ func TestDeploy_EndsWithTheCauseOfItsFailure(t *testing.T) {
 	path := fmt.Sprintf("GET /v1/jobs/%s/deploys/%d", d.Job, d.Number)
 	r := newFakeAPI(t, map[string]any{path: d, path + "/events": []*api.Deploy{d}})
 	args := []string{"deploy", "show", d.Job, fmt.Sprint(d.Number), "--watch"}
-	outcome := fmt.Sprintf("%d of %s was rolled back", d.Number, d.Job)
 
 	code, text, _ := onTerminal(t, r, args...)
 	require.Equal(t, codeRolledBack, code, text)
@@ -189,8 +189,7 @@ func TestDeploy_EndsWithTheCauseOfItsFailure(t *testing.T) {
 
 	code, _, errs := r.run(args...)
 	require.Equal(t, codeRolledBack, code)
-	require.True(t, strings.HasPrefix(errs, "error: deploy "+outcome+": "+d.Reason+"\n"), errs)
-	require.Contains(t, errs, "\ncause: "+d.Diagnosis.Cause+"\n")
+	require.Equal(t, strings.TrimSpace(text[strings.Index(text, "error:"):]), strings.TrimSpace(errs))
 }
 
 func TestStatusOnTerminal_LeadsWithTheCauseOfAPendingTask(t *testing.T) {
@@ -200,7 +199,7 @@ func TestStatusOnTerminal_LeadsWithTheCauseOfAPendingTask(t *testing.T) {
 		{Tasks: 1, Summary: "fits on none of 3 agents", Diagnosis: api.Diagnosis{Cause: cause}},
 	}}
 	r := newFakeAPI(t, map[string]any{"GET /v1/jobs/" + job: j, "GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{}})
-	for _, command := range []string{"status", "jobs"} {
+	for _, command := range []string{"status", "job list"} {
 		_, text, _ := onTerminal(t, r, command, job)
 		require.Contains(t, text, cause)
 		require.NotContains(t, text, "fits on none")

@@ -19,7 +19,7 @@ func TestStatus_Cluster(t *testing.T) {
 		Agents: api.AgentCounts{Total: 2, Inactive: 1}, Resources: capacity, By: "zone",
 		Places: []api.Place{{Value: "north", Agents: api.AgentCounts{Total: 2}, Resources: capacity}},
 		Teams:  []api.Team{{Team: "web", Jobs: 3, Used: used, Tasks: api.Counts{Running: 4}}},
-		Jobs:   map[string]int{"running": 2, "waiting": 1}, Tasks: api.Counts{Running: 4, Pending: 2},
+		Health: map[api.JobHealth]int{"running": 2, "waiting": 1}, Tasks: api.Counts{Running: 4, Pending: 2},
 		Deploying: 1, Deploys: []api.Deploy{
 			{Job: "web/prod/shop", Number: 7, State: api.DeployInProgress, Updated: 1, Instances: 3},
 		},
@@ -30,7 +30,7 @@ func TestStatus_Cluster(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Equal(t, []string{"GET /v1/summary?by=zone"}, r.requests)
 	require.Contains(t, out, "2 agents, 1 disconnected: 2.5 of 8 cpus, 512MiB of 16GiB of memory and 0B of 0B of "+
-		"disk allocated\n3 jobs: 2 running, 1 waiting\ntasks: 4 running, 2 pending\n")
+		"disk allocated\n3 jobs: 1 waiting, 2 running\ntasks: 4 running, 2 pending\n")
 	require.Regexp(t, `ZONE +AGENTS +CPUS +FREE.*\nnorth +2 +8 +1.5 +16GiB +1GiB`, out)
 	require.Regexp(t, `web +3 +2.5 +512MiB`, out)
 	require.Regexp(t, `web/prod/shop +7 +in progress .* 1/3`, out)

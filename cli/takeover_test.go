@@ -74,7 +74,7 @@ func TestAgents_DuringFailover(t *testing.T) {
 		"GET /v1/jobs": jobs, "GET /v1/agents": known, "GET /readyz": api.Readiness{Ready: true},
 	}
 	r := newFakeAPI(t, responses)
-	code, out, errs := r.run("agents")
+	code, out, errs := r.run("agent", "list")
 	require.Zero(t, code, errs)
 	require.Regexp(t, `host-1 +\? +\? +\? +\? +3 +\? +a-1`, out)
 	require.Equal(t, "?: what it has is not known: nobody leads\n", errs)

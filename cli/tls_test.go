@@ -49,7 +49,7 @@ func TestTLS_ErrorMessages(t *testing.T) {
 
 	run := func(environ []string, args ...string) (string, int) {
 		var out bytes.Buffer
-		code := cli.Run(t.Context(), append(args, "jobs"),
+		code := cli.Run(t.Context(), append(args, "job", "list"),
 			cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out, Environ: environ})
 		return out.String(), code
 	}
@@ -95,7 +95,7 @@ func TestTLS_ErrorMessages(t *testing.T) {
 	// Commands that follow something must end too.
 	for _, address := range []string{secure.URL, "http://" + host} {
 		var out bytes.Buffer
-		require.Equal(t, 6, cli.Run(t.Context(), []string{"--api", address, "events", "-f"},
+		require.Equal(t, 6, cli.Run(t.Context(), []string{"--api", address, "event", "list", "-f"},
 			cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}), out.String())
 	}
 }

@@ -118,6 +118,9 @@ func (t *fileToken) pin(ctx context.Context) error {
 // isAskedFor reports whether the server is a scheduler that requires a token.
 func (t *fileToken) isAskedFor(ctx context.Context) (bool, error) {
 	methods, err := loginMethods(ctx, t.base, t.url)
+	if isUnauthorized(err) { // a scheduler serves that route to everybody
+		return false, nil
+	}
 	return err == nil && methods.TokenRequired, err
 }
 

@@ -120,13 +120,14 @@ func TestUntrustedText_CannotControlTerminal(t *testing.T) {
 	t.Parallel()
 	scheduler := hostileScheduler(t)
 	for _, command := range []string{
-		"status", "status --cluster", "find x", "status web/devel/a", "jobs", "explain web/devel/a", "runs web/devel/a",
-		"task t-1", "tasks", "agents", "deploys web/devel/a",
-		"deploys web/devel/a --wide", "deploys web/devel/a 3", "groups", "groups g", "scheduler show", "scheduler list",
-		"history", "history tasks", "history runs", "history deploys", "history events", "history task t-1",
-		"history run web/devel/a/r",
-		"history deploy web/devel/a 3", "history event e", "audit", "audit refused", "token list", "token whoami",
-		"webhook list", "webhook show w", "webhook dead-letters w", "kill web/devel/a/0", "remove web/devel/a --yes",
+		"status", "status --cluster", "find x", "status web/devel/a", "job list", "explain web/devel/a",
+		"run list web/devel/a", "task show t-1", "task list", "agent list", "deploy list web/devel/a",
+		"deploy list web/devel/a --wide", "deploy show web/devel/a 3", "deploy-group list", "deploy-group show g",
+		"scheduler show", "scheduler list", "history show", "history task list", "history run list",
+		"history deploy list", "history event list", "history task show t-1", "history run show web/devel/a/r",
+		"history deploy show web/devel/a 3", "history event show e", "audit list", "audit refused", "token list",
+		"token whoami", "webhook list", "webhook show w", "webhook dead-letter list w", "kill web/devel/a/0",
+		"job remove web/devel/a --yes",
 	} {
 		for _, form := range []string{"table", "wide", "json", "yaml"} {
 			var out bytes.Buffer
@@ -138,7 +139,7 @@ func TestUntrustedText_CannotControlTerminal(t *testing.T) {
 				command, form, message)
 			require.NotRegexp(t, `(?m)^\s*admin: `, message, "%s -o %s: a stranger has a line of its own",
 				command, form)
-			if (form == "table" || form == "wide") && command != "history event e" { // that command always prints JSON
+			if (form == "table" || form == "wide") && command != "history event show e" { // that command always prints JSON
 				require.NotContains(t, message, "title", command)
 			}
 		}

@@ -22,7 +22,8 @@ func (w *World) DeployFailing(text string) (message string) {
 	w.Must("deploy", "--detach", w.JobFile("web", strings.Replace(text, "instances: 2", "instances: 1", 1)))
 	failure := w.AwaitFailure(job)
 	require.Empty(w, w.Witness.ReportsOf("start"))
-	require.Contains(w, w.Must("status", job), failure.Message)
+	require.Contains(w, w.Must("status", job), "last failures:")
+	require.Contains(w, w.Must("task", "show", failure.ID), failure.Message)
 	return w.Must("explain", job)
 }
 

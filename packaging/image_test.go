@@ -89,7 +89,7 @@ func testImage(t *testing.T, built string) {
 	docker("", "rm", "perigee")
 	start()
 	awaitLog("answers at")
-	require.Contains(t, perigee("", "runs", "web/prod/report"), "succeeded", "the volume has the state")
+	require.Contains(t, perigee("", "run", "list", "web/prod/report"), "succeeded", "the volume has the state")
 }
 
 // startMesos starts the release's simulated Mesos cluster, and returns its master's address.

@@ -29,12 +29,13 @@ sidecars: [{name: shipper, command: exit 1}]
 		"--wait")
 	require.Contains(t, build.Stderr, "1 of 3 runs")
 
-	const failure = "1 run of b1 failed: test=login"
+	require.Contains(t, w.GetJob(tests).Attention[0].Message, "1 run of b1 failed: test=login")
+	failure := w.GetJob(tests).Attention[0].Headline()
 	for _, args := range [][]string{{"status"}, {"status", "--cluster"}, {"status", tests}, {"job", "list", "--attention"}} {
 		require.Contains(t, w.Must(args...), failure, args)
 	}
 	b := chromium.NewTab(t, w.URL)
-	buildCause := strings.ReplaceAll(w.GetJob(tests).Attention[0].Headline(), "`", "")
+	buildCause := strings.ReplaceAll(failure, "`", "")
 	for _, path := range []string{"/ui", "/ui/jobs?state=attention", "/ui/jobs/" + tests} {
 		b.Open(path)
 		b.AwaitText(buildCause)

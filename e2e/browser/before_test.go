@@ -33,8 +33,12 @@ func TestBefore_FailsADeployWithItsLog(t *testing.T) {
 
 	failed := w.CLI("deploy", file(3, "v2"))
 	require.NotZero(t, failed.Code)
-	for _, text := range []string{failed.Stderr, w.Must("deploy", "show", job, "2"), w.Must("explain", job)} {
+	require.Regexp(t, `(?m)^error: .*status 3`, failed.Stderr)
+	shown, explained := w.Must("deploy", "show", job, "2"), w.Must("explain", job)
+	for _, text := range []string{shown, explained} {
 		require.Regexp(t, `update.before failed: .*status 3.*; no instance was touched`, text)
+	}
+	for _, text := range []string{failed.Stderr, shown, explained} {
 		require.Contains(t, text, "    migrating to v2\n")
 		require.Contains(t, text, "    status 3\n")
 	}

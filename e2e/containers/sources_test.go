@@ -52,7 +52,7 @@ func TestDeletedDigest_NeedsAttentionBeforeATaskFails(t *testing.T) {
 	require.Contains(t, get("/metrics"), `perigee_job_trouble{job="`+job+`",reason="source_gone"`)
 	require.Contains(t, get("/ui/agents/"+host()+"/do/drain"), "perigee redeploy "+job)
 
-	remedy := regexp.MustCompile("`perigee (redeploy .*?)`").FindStringSubmatch(w.Must("status", job))
+	remedy := regexp.MustCompile(`\$ perigee (redeploy .*)`).FindStringSubmatch(w.Must("status", job))
 	require.NotNil(t, remedy)
 	w.Must(strings.Fields(remedy[1])...)
 	require.Equal(t, image+"@"+moved, w.GetJob(job).Spec.Image)

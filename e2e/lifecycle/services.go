@@ -85,7 +85,7 @@ func scalePauseResumeRemove(w *e2e.World) {
 	w.AwaitReady(job, 1)
 	require.Contains(w, w.Must("scale", job, "1"), "already")
 	// Scaling down removes the highest instances.
-	require.Contains(w, w.Must("status", job), job+"/0")
+	require.Regexp(w, `(?m)^0 +\S+ +ready`, w.Must("status", job))
 	require.Len(w, w.Witness.Await("stop", 2), 2)
 
 	w.Must("pause", job, "--reason", "lunch")

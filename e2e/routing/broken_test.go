@@ -46,7 +46,7 @@ func TestBrokenAgent_FailsNoDeployRunOrRequest(t *testing.T) {
 
 	runAll(w, "lint", 6)
 	w.Await(shop, "the agent needs attention", func() bool {
-		return strings.Contains(w.CLI("status").Stdout, brokenHost+" may be broken")
+		return strings.Contains(w.CLI("status").Stdout, "`"+brokenHost+"` may be broken")
 	})
 	require.Equal(t, 1, strings.Count(w.Must("agent", "list"), "suspect: "))
 	for _, run := range runAll(w, "test", 6) {
@@ -58,7 +58,7 @@ func TestBrokenAgent_FailsNoDeployRunOrRequest(t *testing.T) {
 	w.Must("deploy", "--detach", w.JobFile("pinned", e2e.SleeperJob+failsOnBrokenHost+
 		"constraints: [host = "+brokenHost+"]\nupdate: {retries: 100}\n"))
 	w.Await(pinned, "its crash loop names the host", func() bool {
-		return strings.Contains(w.CLI("status", pinned).Stdout, "(on "+brokenHost+")")
+		return strings.Contains(w.CLI("status", pinned, "-o", "json").Stdout, "(on "+brokenHost+")")
 	})
 }
 

@@ -74,7 +74,7 @@ func TestAccess_SeveralSchedulersWithTokensAndTLS(t *testing.T) {
 		requireDenied(g, "this requires", s, made.Text, "token", "list")
 		requireDenied(g, "a token is required", s, "", "jobs")
 	}
-	require.NotContains(t, g.Must(leader, admin, "jobs"), "prod")
+	require.NotContains(t, g.Must(leader, admin, "job", "list"), "prod")
 
 	// Agents download the executor over TLS with a secret key, which stays the same after a failover.
 	g.Must(standby, admin, "scheduler", "step-down")
@@ -98,12 +98,12 @@ func TestAccess_SeveralSchedulersWithTokensAndTLS(t *testing.T) {
 	}
 
 	// No scheduler accepts a revoked token.
-	g.Must(standby, admin, "token", "revoke", made.ID)
+	g.Must(standby, admin, "token", "remove", made.ID)
 	for _, s := range []*e2e.SecureScheduler{leader, standby, other} {
 		requireDenied(g, "was revoked", s, made.Text, "deploy", "--yes", g.Job("devel"))
 	}
 	// A client that does not trust the CA gets an error before it sends its token.
-	c := exec.CommandContext(g.Ctx, e2e.Built.Perigee, "jobs")
+	c := exec.CommandContext(g.Ctx, e2e.Built.Perigee, "job", "list")
 	c.Env = append(program.Environment(leader.URL), "PERIGEE_TOKEN="+admin)
 	output, err := c.CombinedOutput()
 	require.Error(t, err)

@@ -324,7 +324,7 @@ func TestSecrets_AreOnlyWhereTheyBelong(t *testing.T) {
 func (h *leakScanner) scanAll(at *e2e.SecureScheduler, tokens map[string]string, private string) {
 	h.Helper()
 	var tasks []api.Task
-	require.NoError(h, json.Unmarshal([]byte(h.Must(at, tokens["admin"], "tasks", "-o", "json")), &tasks))
+	require.NoError(h, json.Unmarshal([]byte(h.Must(at, tokens["admin"], "task", "list", "-o", "json")), &tasks))
 	require.NotEmpty(h, tasks)
 	var values []map[string]string
 	for _, t := range tasks {

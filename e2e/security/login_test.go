@@ -94,10 +94,10 @@ func TestLogin_BrowserAndRefresh(t *testing.T) {
 	require.NoError(t, err)
 	l.Expect(0, "logout")
 	require.NoError(t, os.WriteFile(path, copied, 0o600))
-	require.Contains(t, l.Expect(8, "events", "-f"), "sign in again with `perigee login --context qa`")
+	require.Contains(t, l.Expect(8, "event", "list", "-f"), "sign in again with `perigee login --context qa`")
 
 	require.Contains(t, l.Expect(0, "login", "--token", token[len(token)-1]), "as bob")
-	l.Expect(0, "endpoints", "web/*/*") // has a stream of its own
+	l.Expect(0, "endpoint", "list", "web/*/*")
 	l.Expect(0, "logout")
 	require.Contains(t, l.Expect(8, "token", "whoami"), "perigee login")
 }

@@ -56,12 +56,12 @@ resources: {cpus: 0.05, memory: 16MiB}
 	limited := w.CLI("history", "task", "list", "--team", w.Team, "-n", "1")
 	require.Contains(t, limited.Stderr, "there are more")
 	for _, bad := range []struct{ args, wantText string }{
-		{"tasks --since soon", "write it as 30m, 3h or 7d"},
-		{"tasks --from then", "is not a time"},
-		{"tasks --since 3h --from 2026-01-01", "leave one out"},
-		{"tasks --state running", "is not a final state"},
-		{"runs --param day", "is not NAME=VALUE"},
-		{"tasks -n 0", "at least 1"},
+		{"task list --since soon", "write it as 30m, 3h or 7d"},
+		{"task list --from then", "is not a time"},
+		{"task list --since 3h --from 2026-01-01", "leave one out"},
+		{"task list --state running", "is not a final state"},
+		{"run list --param day", "is not NAME=VALUE"},
+		{"task list -n 0", "at least 1"},
 	} {
 		r := w.CLI(append([]string{"history"}, strings.Fields(bad.args)...)...)
 		require.NotZero(t, r.Code, bad.args)

@@ -22,7 +22,7 @@ sidecars: [{name: shipper, command: 'echo no route to host >&2; exit 1'}]
 		return strings.Contains(w.Must("explain", job),
 			job+"/0 is running, but sidecar shipper is crash-looping: exited with status 1 after ")
 	})
-	require.Contains(w, w.Must("status", job), "sidecar shipper is crash-looping")
+	require.Regexp(w, "sidecar shipper is crash-looping|Sidecar `shipper` exited", w.Must("status", job))
 	require.Contains(w, w.Must("logs", job, "--process", "shipper", "--stderr"), "no route to host")
 	r := w.CLI("logs", w.AllTasks(job)[0].ID, "--process", "shiper")
 	require.Contains(w, r.Stderr, " has no process shiper: it has main, shipper")
