@@ -27,12 +27,13 @@ type fakeAPI struct {
 
 // emptyCluster has the responses to requests that many commands send on the side.
 var emptyCluster = map[string]any{
-	"GET /v1/whoami":       api.Caller{ProductionStages: api.DefaultProductionStages()},
-	"GET /v1/repositories": api.Page[api.Repository]{},
-	"GET /v1/holds":        api.Page[api.HeldWork]{},
-	"GET /v1/quarantines":  api.Page[api.Quarantine]{},
-	"GET /v1/volumes":      api.Page[api.PersistentVolume]{},
-	"GET /v1/summary":      api.Summary{},
+	"GET /v1/whoami":              api.Caller{ProductionStages: api.DefaultProductionStages()},
+	"GET /v1/repositories":        api.Page[api.Repository]{},
+	"GET /v1/holds":               api.Page[api.HeldWork]{},
+	"GET /v1/quarantines":         api.Page[api.Quarantine]{},
+	"GET /v1/volumes":             api.Page[api.PersistentVolume]{},
+	"POST " + helloPath + "/plan": api.Plan{},
+	"GET /v1/summary":             api.Summary{},
 }
 
 func newFakeAPI(t *testing.T, responses map[string]any) *fakeAPI {

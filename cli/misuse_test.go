@@ -44,9 +44,9 @@ func TestMisuse(t *testing.T) {
 		require.Empty(t, out, typed)
 		require.Contains(t, errs, message, typed)
 	}
-	code, out, _ := r.run("webhook")
-	require.Zero(t, code)
-	require.Contains(t, out, "dead-letter")
+	code, _, errs := r.run("webhook")
+	require.Equal(t, codeUsage, code)
+	require.Contains(t, errs, "dead-letter")
 }
 
 // TestHelp_FitsTheTerminal checks that descriptions of flags wrap between words.

@@ -53,11 +53,13 @@ and 1 more`, out)
 func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {
 	t.Parallel()
 	const job, message = "web/prod/shop", "fetch https://files.example.com/shop-7.tar.gz: 404 Not Found"
+	cause := api.Diagnosis{Cause: message}
 	failed := api.Task{Job: job, Instance: new(0), State: "failed", Message: message, EndedAt: new(time.Now())}
 	code, out, errs := newFakeAPI(t, map[string]any{
 		"GET /v1/jobs/" + job: api.Job{Job: job, Kind: api.KindService, State: "waiting",
 			LatestDeploy: &api.Deploy{Number: 1, State: api.DeployFailed, Reason: "instance 0: " + message},
-			Attention:    []api.Attention{{Message: "1 task keeps failing: " + message}}},
+			Attention: []api.Attention{{Message: "1 task keeps failing: " + message, Diagnosis: cause},
+				{Message: "deploy 1 failed: instance 0: " + message, Diagnosis: cause}}},
 		"GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{Items: []api.Task{failed, failed, failed,
 			{ID: "t-4", Job: job, Instance: new(0), State: "running", Status: "failing", Restarts: 3,
 				Host: "host-1", Ports: map[string]uint32{"http": 31000}}}},

@@ -127,7 +127,8 @@ func TestStatus_GivesAPipeTheSameWordsInFull(t *testing.T) {
 	_, shown, _ := onTerminal(t, clusterWithProblems(t, 1, "It crashes."), "job", "list")
 	_, piped, _ := clusterWithProblems(t, 1, "It crashes.").run("job", "list")
 	require.Contains(t, piped, "down")
-	require.Equal(t, strings.Fields(shown), strings.Fields(piped))
+	// The narrow terminal has the note below its row, without a heading.
+	require.Equal(t, strings.Fields(shown), strings.Fields(strings.Replace(piped, noteColumn, "", 1)))
 
 	long := strings.Repeat("very ", 40) + "long."
 	_, out, _ := clusterWithProblems(t, 39, long).run("status")
@@ -200,7 +201,7 @@ func TestStatusOnTerminal_LeadsWithTheCauseOfAPendingTask(t *testing.T) {
 	}}
 	r := newFakeAPI(t, map[string]any{"GET /v1/jobs/" + job: j, "GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{}})
 	for _, command := range []string{"status", "job list"} {
-		_, text, _ := onTerminal(t, r, command, job)
+		_, text, _ := onTerminal(t, r, append(strings.Fields(command), job)...)
 		require.Contains(t, text, cause)
 		require.NotContains(t, text, "fits on none")
 	}

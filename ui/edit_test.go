@@ -94,7 +94,7 @@ func TestEdit_AcceptsUnchangedJobs(t *testing.T) {
 		text := textarea.FindStringSubmatch(shown.text)[1]
 		require.NotContains(t, text, "cpus: 0\n")
 		form := url.Values{"spec": {strings.ReplaceAll(text, "\n", "\r\n")}, "confirm": {spec.Job}}
-		require.Contains(t, b.read(b.PostForm(editor, form)).text, "Nothing changes.", spec.Job)
+		require.Contains(t, b.submit(editor, form).text, "Nothing changes.", spec.Job)
 		form.Set("do", "deploy")
 		deployed := b.read(b.PostForm(editor, form))
 		require.Equal(t, http.StatusOK, deployed.status, deployed.text)

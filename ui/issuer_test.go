@@ -175,6 +175,17 @@ func (b *browser) open(address string) page {
 	return b.read(b.Get(address))
 }
 
+var basisInput = regexp.MustCompile(`name="based_on" value="([^"]*)"`)
+
+// submit opens a form, and posts values with its basis.
+func (b *browser) submit(address string, values url.Values) page {
+	b.Helper()
+	if basis := basisInput.FindStringSubmatch(b.open(address).text); basis != nil {
+		values.Set("based_on", basis[1])
+	}
+	return b.read(b.PostForm(address, values))
+}
+
 var signInLink = regexp.MustCompile(`href="([^"]+)">Sign in with ([^<]+)<`)
 
 // signIn opens a page and clicks the link of the sign-in page that it leads to.

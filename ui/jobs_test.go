@@ -51,6 +51,8 @@ func TestRemove_AuditsItsReason(t *testing.T) {
 	t.Parallel()
 	s, _ := newSiteWithPendingJob(t, 1)
 	b := s.browse()
-	b.read(b.PostForm(host+"/ui/jobs/"+pendingJob+"/do/remove", url.Values{"reason": {"moved to checkout"}}))
+	unguarded := b.read(b.PostForm(host+"/ui/jobs/"+pendingJob+"/do/remove", nil))
+	require.Contains(t, unguarded.text, "nothing was done", "a form without its basis")
+	b.submit(host+"/ui/jobs/"+pendingJob+"/do/remove", url.Values{"reason": {"moved to checkout"}})
 	require.Contains(t, b.read(b.Get(host+"/ui/audit")).text, "moved to checkout")
 }

@@ -18,15 +18,15 @@ func TestPools_AreChangedOnlyByTheirTeam(t *testing.T) {
 	b := newSite(t, "hush").browse()
 	require.Contains(t, b.signIn("/ui/pools").text, "There are no pools.")
 	set := func(name, stages string) page {
-		return b.read(b.PostForm(host+"/ui/pools/do/set",
-			url.Values{"name": {name}, "slots": {"4"}, "stages": {stages}}))
+		return b.submit(host+"/ui/pools/do/set",
+			url.Values{"name": {name}, "slots": {"4"}, "stages": {stages}})
 	}
 	require.Contains(t, set("web/db", "prod,devel").text, ">devel, prod<")
 	require.Contains(t, set("web/db", "").text, ">all<")
 	for _, name := range []string{"other/db", "db", "web/db?x"} {
 		require.Equal(t, http.StatusUnprocessableEntity, set(name, "").status, name)
 	}
-	require.Contains(t, b.read(b.PostForm(host+"/ui/pools/do/remove?pool=web/db", nil)).text, "There are no pools.")
+	require.Contains(t, b.submit(host+"/ui/pools/do/remove?pool=web/db", url.Values{}).text, "There are no pools.")
 }
 
 // The cluster has no agents, so the task keeps its slot.
@@ -36,7 +36,7 @@ func TestPools_NameTheirHolders(t *testing.T) {
 	s.config.Access.Mode, s.config.Access.OIDC.Issuer, s.config.Access.OIDC.ClientID = "open", "", ""
 	s.restart()
 	b := s.browse()
-	b.read(b.PostForm(host+"/ui/pools/do/set", url.Values{"name": {"web/db"}, "slots": {"1"}}))
+	b.submit(host+"/ui/pools/do/set", url.Values{"name": {"web/db"}, "slots": {"1"}})
 	c, err := client.New("http://" + s.at)
 	require.NoError(t, err)
 	spec, err := api.DecodeSpec([]byte(`{"job": "web/devel/holder", "kind": "workflow",

@@ -27,7 +27,7 @@ func TestActions_ShowTheWarningsOfTheAPI(t *testing.T) {
 	require.NoError(t, err)
 
 	b := s.browse()
-	text := b.read(b.PostForm(host+"/ui/jobs/web/devel/shop/do/scale", url.Values{"instances": {"2"}})).text
+	text := b.submit(host+"/ui/jobs/web/devel/shop/do/scale", url.Values{"instances": {"2"}}).text
 	require.Contains(t, text, "web/devel/shop now has 2 instances. Warning: ")
 	require.Equal(t, 1, strings.Count(text, "Warning: this overrides autoscaling for "))
 }

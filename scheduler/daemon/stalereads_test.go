@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/cookiejar"
+	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -148,7 +150,10 @@ func TestLaggingStandby_ShowsTheResultOfAnAction(t *testing.T) {
 			return string(text)
 		}
 		require.Contains(t, read(browser.Get(standbys[0].Base()+page)), page+"/do/resume")
-		result := read(browser.PostForm(leader.Base()+page+"/do/resume", nil))
+		resume := leader.Base() + page + "/do/resume"
+		basis := regexp.MustCompile(`name="based_on" value="(\d+)"`).FindStringSubmatch(read(browser.Get(resume)))
+		require.NotNil(t, basis)
+		result := read(browser.PostForm(resume, url.Values{"based_on": {basis[1]}}))
 		require.Contains(t, result, page+"/do/pause")
 		require.NotContains(t, result, page+"/do/resume")
 	})
