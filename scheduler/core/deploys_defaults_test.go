@@ -17,7 +17,7 @@ const (
 )
 
 func putWithArtifact(kind, fields string) string {
-	return fmt.Sprintf(`put {"job":%q,"kind":%q,"artifacts":[{"uri":"https://builds/app"}]%s}`,
+	return fmt.Sprintf(`put {"job":%q,"kind":%q,"artifacts":[{"uri":"file:///app"}]%s}`,
 		jobWithArtifact, kind, fields)
 }
 
@@ -94,7 +94,7 @@ func TestDefaults_ComeWithAChangeAndGoWithItsRollback(t *testing.T) {
 func TestDefaults_ReachUnchangedTasksOfAChangedWorkflow(t *testing.T) {
 	t.Parallel()
 	const put = `put {"job":"web/prod/site","kind":"workflow","tasks":{"load":{"command":"./load",` +
-		`"resources":{"cpus":1,"memory":"1GiB"},"artifacts":[{"uri":"https://builds/app"}]}}%s}`
+		`"resources":{"cpus":1,"memory":"1GiB"},"artifacts":[{"uri":"file:///app"}]}}%s}`
 	w := newDefaultsWorld(t, fmt.Sprintf(put, ""))
 	load := func() *class { return w.core.jobByKey[api.PartKey(jobWithArtifact, "load")].target().class }
 	w.play(fmt.Sprintf(put, ""))

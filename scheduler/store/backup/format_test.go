@@ -69,7 +69,7 @@ func TestRoundTrip(t *testing.T) {
 	r, err := NewReader(bytes.NewReader(b))
 	require.NoError(t, err)
 	require.Equal(t, h, r.Header())
-	require.Equal(t, Current, r.version)
+	require.Equal(t, Version{Major: 1}, r.version)
 	got, last := map[string][]byte{}, ""
 	trailer, err := r.Each(func(key string, value []byte) error {
 		require.Greater(t, key, last)
