@@ -23,7 +23,7 @@ var mayImport = map[string][]string{
 	"executor":   {},
 	"migrate":    {"config"},
 
-	"scheduler/record": {},
+	"scheduler/record": {"scheduler/core"}, // for migrate: see checkImport
 	"scheduler/core":   {"scheduler/record"},
 	"scheduler/engine": {"scheduler/record", "scheduler/core", "scheduler/store/journal", "scheduler/store/lease"},
 	"scheduler/mesos":  {"scheduler/core", "scheduler/store/zookeeper"},
@@ -119,6 +119,11 @@ func checkImport(from, to string) error {
 	case within(path.Dir(from), "scheduler/core") && within(to, "scheduler/core") &&
 		!slices.Contains(withinCore[from], to):
 		return errors.New("core's subpackages import neither core nor each other")
+	case within(from, "scheduler/record") && within(to, "scheduler/core") &&
+		(from != "scheduler/record/migrate" || to == "scheduler/core"):
+		return errors.New("only the migrations may import core's subpackages, and not core itself")
+	case within(from, "scheduler/core") && to == "scheduler/record/migrate":
+		return errors.New("core sees only today's records")
 	case from == "scheduler/discovery" && within(to, "scheduler"):
 		return errors.New("the command line shares package discovery, so it must not depend on the scheduler")
 	case within(from, "devcluster") && within(to, "api"):
@@ -145,6 +150,8 @@ func TestImports_CoverNewPackages(t *testing.T) {
 		"devcluster/new":       "api",
 		"scheduler/core/other": "scheduler/core/flow",
 		"scheduler/query/new":  "scheduler/engine",
+		"scheduler/record/new": "scheduler/core/flow",
+		"scheduler/core":       "scheduler/record/migrate",
 		"scheduler/new":        "api",
 		"scheduler/core/new":   "internal/retry",
 		"scheduler/engine/new": "scheduler/store/journal/new",

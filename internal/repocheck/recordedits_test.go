@@ -152,7 +152,6 @@ func (g *callGraph) kindsOf(f *coreFunc, key ast.Expr) []string {
 
 // kindsByFunc has the kinds of record for the functions that get their keys from elsewhere.
 var kindsByFunc = map[string][]string{
-	"loader.joinChunks":                 {"Idempotency"},
 	"loader.linkShared":                 {"Parameters"},
 	"quarantines.begin":                 {"Quarantine"},
 	"quarantines.lift":                  {"Quarantine"},

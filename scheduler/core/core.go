@@ -255,10 +255,9 @@ func (c *Core) beginLeading(e Elected) {
 		cluster.Secret = e.Secret
 	}
 	c.setTrust(e.Trust, cluster)
-	c.services.upgradeAll()
 	if !e.Reloaded {
 		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now,
-			RecordsInstances: true, UnsubscribedAt: min(cmp.Or(c.leader.GetUnsubscribedAt(), c.now), c.now)})
+			UnsubscribedAt: min(cmp.Or(c.leader.GetUnsubscribedAt(), c.now), c.now)})
 		c.emit(&record.Event{Type: "scheduler.elected", Object: e.Scheduler, Message: e.Address})
 	}
 	c.resume()

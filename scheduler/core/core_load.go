@@ -222,16 +222,6 @@ func (l *loader) linkRollout(j *job) error {
 	return nil
 }
 
-// ensureRollout creates the rollout of a deploy in progress if the scheduler that wrote
-// the deploy kept none.
-func (ro *rollouts) ensureRollout(j *job) {
-	d := j.target()
-	if j.rollout != nil || d.rec.State != deployInProgress || d.class.spec.Kind != api.KindService {
-		return
-	}
-	ro.beginRollout(j, d, &record.Rollout{Back: j.stableBefore(d), InstancesBefore: j.rec.Instances})
-}
-
 func (l *loader) linkRuns() error {
 	c := l.core
 	slices.SortFunc(l.runList, func(a, b *record.Run) int {
@@ -359,7 +349,6 @@ func (c *Core) resume() {
 		c.rosters.register(j)
 		c.runs.armCronTimer(j)
 		c.clampRollout(j.rollout)
-		c.rollouts.ensureRollout(j)
 		c.jobs.scheduleRevert(j)
 		c.runs.moveRuns(j) // the last leader may have left them on their deploy
 		c.touch(j)

@@ -50,7 +50,6 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 		case *record.Cluster:
 			b.before = m
 		case *record.Leader:
-			b.leader = m
 			b.put(key, nil)
 		case *record.Recorder:
 			b.put(key, nil) // histories report their positions anew
@@ -99,7 +98,6 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 
 type restoreWriter struct {
 	restore Restoration
-	leader  *record.Leader
 	before  *record.Cluster
 	after   *record.Cluster
 	seq     uint64
@@ -132,8 +130,7 @@ func (b *restoreWriter) putCluster() {
 	b.seq = b.before.SequenceThrough + sequenceGap
 	b.after.Restores = append(b.after.Restores,
 		&record.Restored{Incarnation: b.before.Incarnation, Index: b.restore.Index,
-			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret,
-			RecordsInstances: recordsInstances(b.leader, b.before)})
+			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret})
 	if b.restore.Copy || b.restore.NewFramework {
 		for _, r := range b.after.Restores {
 			r.Secret = nil

@@ -124,6 +124,7 @@ func newWorld(t testing.TB) *world {
 }
 
 func (w *world) load() {
+	w.checkNeedsNoMigration()
 	cfg := w.cfg
 	cfg.Overhead, cfg.DefaultUser, cfg.MaxPending = placement.Amounts{CPUs: 10, Memory: 32_000}, "nobody",
 		max(cfg.MaxPending, 50)
@@ -157,6 +158,7 @@ func (w *world) step(events ...Input) Ready {
 		}
 		// Core must not modify records that it has returned.
 		w.records[wr.Key] = proto.Clone(wr.Record)
+		w.checkNeedsNoUpgrade(wr.Record, w.records[wr.Key])
 	}
 	for _, e := range r.Events {
 		w.printEvent(e)

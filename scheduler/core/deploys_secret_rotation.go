@@ -38,7 +38,6 @@ func (ds *deploys) dueSecret(j *job) (rotation.Secret, bool) {
 	if j.rec.Removing || !j.target().class.rollsSecrets {
 		return rotation.Secret{}, false
 	}
-	ds.upgradeRejections(j)
 	if ds.mayRollBack(j) || j.beforeRollout() != nil {
 		return rotation.Secret{}, false
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
-	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -48,42 +47,13 @@ func dropSpec(m *record.GroupMember) {
 
 // noteSuperseded records which members have got a later submission.
 func (gs *groups) noteSuperseded(g *deployGroup) {
-	for i := range g.rec.Members {
-		if g.rec.Members[i].BasedOn == 0 {
-			gs.upgradeMember(g, i)
-		}
-		m := g.rec.Members[i]
+	for i, m := range g.rec.Members {
 		if m.SupersededBy != "" {
 			continue
 		}
 		if by := gs.checkIntent(m.Job, &m.BasedOn).SupersededBy; by != "" {
 			gs.editGroup(g).Members[i].SupersededBy = by
 		}
-	}
-}
-
-// upgradeMember completes a member that a release without intents has written, from the deploys of its job.
-func (gs *groups) upgradeMember(g *deployGroup, i int) {
-	m := gs.editGroup(g).Members[i]
-	j := gs.jobByKey[m.Job]
-	m.Digest = api.Digest(m.Spec)
-	m.Created = m.Deploy == 1 || j == nil && !m.Began
-	m.Unchanged = m.Began && !m.Changed
-	m.BasedOn = uint64(g.rec.CreatedAt)
-	if j == nil {
-		return
-	}
-	m.BasedOn = j.rec.IntentRevision()
-	if d := gs.latestDeploy(g, m); d != nil {
-		m.Back = cmp.Or(m.Back, d.rec.From)
-	}
-	for _, d := range j.deploys {
-		if d.rec.CreatedAt > g.rec.CreatedAt && d.rec.Group != g.rec.Id && !d.rec.IsRestart() {
-			m.SupersededBy = "a deploy by " + d.rec.Author
-		}
-	}
-	if j.rec.Removing {
-		m.SupersededBy = "a " + intent.Removal
 	}
 }
 

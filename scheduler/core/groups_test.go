@@ -75,6 +75,7 @@ func (c *storageCluster) forgetIntents() {
 			}
 		}
 	}
+	c.migrate()
 	c.failOver()
 }
 

@@ -100,7 +100,7 @@ func (ds *deploys) putInstancesAfter(r *rollout, n uint32) Result {
 }
 
 // restoreScale undoes a deploy's change of the number of instances, but no scale that a user has requested since.
-// instances is the number before the deploy. before is nil if an earlier version began it.
+// instances is the number before the deploy. before may be nil, as for a job that the deploy has created.
 func (s *state) restoreScale(j *job, instances uint32, before *record.ScaleSnapshot, actor string) {
 	if before != nil {
 		s.editJob(j).DeclaredInstances = before.DeclaredInstances

@@ -166,7 +166,7 @@ func TestRestore_AdoptsATaskThatWasPendingInTheBackup(t *testing.T) {
 	newer := c.ready(frontend)[0]
 	c.backup = maps.Clone(c.records)
 	c.backup[record.TaskKey(newer.Id)] = &record.Task{Id: newer.Id, Job: frontend, Deploy: 1, Attempt: 1,
-		State: taskPending, CreatedAt: newer.CreatedAt}
+		State: taskPending, CreatedAt: newer.CreatedAt, Cpus: newer.Cpus, Memory: newer.Memory}
 	c.restoreBackup(false)
 	require.Len(t, c.ready(frontend), 1)
 	require.Equal(t, newer.Id, c.ready(frontend)[0].Id)

@@ -66,7 +66,7 @@ func (m *master) handleUpdate(u *Update) {
 	to := taskStateOf[u.State]
 	if stillStopping {
 		m.deferGone(t, u.UUID)
-		to, u.UUID = taskKilling, nil // an older scheduler that takes over must not treat it as a duplicate
+		to, u.UUID = taskKilling, nil // its repetition must not count as a duplicate
 	}
 	if u.State == MesosUnknown && t.rec.State == taskLaunching {
 		to = taskLost // the launch never arrived

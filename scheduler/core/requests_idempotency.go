@@ -48,7 +48,7 @@ func chunkKey(key string, n int) string {
 	return record.ReplyChunkKey(key, n)
 }
 
-// joinChunks completes the loaded replies, and deletes chunks whose reply an older scheduler has dropped.
+// joinChunks completes the loaded replies.
 func (l *loader) joinChunks() {
 	if len(l.chunks) == 0 {
 		return
@@ -57,18 +57,14 @@ func (l *loader) joinChunks() {
 	for key, reply := range replies {
 		for n := 1; len(reply.Body) == n*replyChunkSize; n++ {
 			next := l.chunks[chunkKey(key, n)]
-			if next == nil || next.At != reply.At {
+			if next == nil {
 				break
 			}
-			delete(l.chunks, chunkKey(key, n))
 			reply = &record.IdempotentReply{
 				Digest: reply.Digest, At: reply.At, Body: slices.Concat(reply.Body, next.Body),
 			}
 			replies[key] = reply
 		}
-	}
-	for _, key := range sortedKeys(l.chunks) {
-		l.core.delete(key)
 	}
 }
 
@@ -168,7 +164,7 @@ func (rq *requests) handleRequest(r *Request) {
 	}
 }
 
-// supersededPrefix marks the digest of a request that was superseded. Releases without it reject the key as reused.
+// supersededPrefix marks the digest of a request that was superseded.
 const supersededPrefix = "superseded "
 
 // key returns the key under which the reply is stored.

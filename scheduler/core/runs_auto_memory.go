@@ -181,12 +181,7 @@ const (
 )
 
 // memoryLimit returns the memory that a task was given.
-func memoryLimit(t *task) api.Bytes {
-	if t.rec.Memory == 0 { // a record of an earlier version
-		return t.class.spec.Needs().Memory
-	}
-	return api.Bytes(t.rec.Memory) * api.MiB
-}
+func memoryLimit(t *task) api.Bytes { return api.Bytes(t.rec.Memory) * api.MiB }
 
 // memoryAdvice describes the limit of an out-of-memory task, and how to raise it.
 func memoryAdvice(t *task) string {

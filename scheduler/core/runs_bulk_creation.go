@@ -176,11 +176,10 @@ func (l *loader) linkAccepted() error {
 			c.runs.staged[rec.Sequence] = stagedInput{rec: rec}
 			continue
 		}
-		// An earlier version may have led since, and removed the job or the deploy.
 		j := c.jobByKey[rec.Job]
 		if j == nil || slices.ContainsFunc(rec.Runs, func(r *record.Run) bool { return j.deploy(r.Deploy) == nil }) {
-			c.delete(record.AcceptedKey(rec.Job, rec.Sequence))
-			continue
+			return fmt.Errorf("%s belongs to a job or deploy that is missing",
+				record.AcceptedKey(rec.Job, rec.Sequence))
 		}
 		c.trace.job(j, Loading)
 		if rec.Inputs != 0 {

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -43,7 +42,7 @@ func (s *state) updateCoverage(r *run) {
 	flipped := (old.GetLatest() == "") != (j.coverage.GetLatest() == "")
 	mayBeReady := flipped || rec.State.Terminal() && !j.isBusy(&s.ledger)
 	for _, other := range s.dependents[j.rec.Key] {
-		if at := j.instantOf(rec); at != 0 {
+		if at := dueTimeOf(rec); at != 0 {
 			other.runs.release(dependency{j.rec.Key, at})
 		}
 		if mayBeReady {
@@ -53,17 +52,9 @@ func (s *state) updateCoverage(r *run) {
 	}
 }
 
-// instantOf is dueTimeOf, also for manual runs of crons that an earlier version has started.
-func (j *job) instantOf(rec *record.Run) int64 {
-	if at := dueTimeOf(rec); at != 0 || j.kind() != api.KindCron {
-		return at
-	}
-	return j.cron.Before(rec.CreatedAt/1000 + 1)
-}
-
 // coverageWith returns the coverage of a job once a run is in its current state, or nil if that does not change it.
 func (j *job) coverageWith(rec *record.Run) *record.Coverage {
-	old, instant, since := j.coverage, j.instantOf(rec), rec.Since
+	old, instant, since := j.coverage, dueTimeOf(rec), rec.Since
 	known := interval.KnownSince(old)
 	succeeded := rec.State == runSucceeded
 	hasResult := succeeded || rec.State == runFailed || rec.State == runCancelled && rec.StartedAt != 0

@@ -34,9 +34,6 @@ func (r *run) date() string {
 // location returns the time zone of a run's interval.
 func (r *run) location() *time.Location {
 	j, name := r.job, r.rec.Zone
-	if name == "" && r.class().spec.Schedule != nil { // earlier versions did not record it
-		name = r.class().spec.Schedule.Zone
-	}
 	if j.zone == nil || j.zone.String() != name {
 		zone, _ := time.LoadLocation(name) // the job is quarantined if one of its zones is unknown
 		j.zone = cmp.Or(zone, time.UTC)
@@ -122,7 +119,7 @@ func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 
 // formatTime formats a time for people, in the zone that the job's schedule had then.
 func (j *job) formatTime(at int64) string {
-	if j.timeline == nil { // earlier versions kept no past schedules
+	if j.timeline == nil { // it has no schedule, and none is recorded
 		return time.Unix(at, 0).UTC().Format(time.DateTime + " MST")
 	}
 	return j.timeline.Format(at)

@@ -145,20 +145,20 @@ func (cl *class) checkInput(parameters int, env map[string]string, kept []*recor
 	return nil
 }
 
-// fitReasons returns a run's resolved tasks, omitting the latest reasons that do not fit in its record. It reports
-// whether it omitted any.
-func fitReasons(w *run, resolved []*record.ResolvedTask) (fitted []*record.ResolvedTask, changed bool) {
+// fitReasons returns a run's resolved tasks, omitting the latest reasons that do not fit in its record.
+func fitReasons(w *run, resolved []*record.ResolvedTask) []*record.ResolvedTask {
+	isCopy := false
 	space := min(maxKeptReasons, maxRunBody-w.class().bodySize(w.binding().size(), nil, resolved))
 	for i, s := range resolved {
 		if space -= len(s.Reason); space >= 0 || s.Reason == "" {
 			continue
 		}
-		if !changed {
-			resolved, changed = slices.Clone(resolved), true
+		if !isCopy {
+			resolved, isCopy = slices.Clone(resolved), true
 		}
 		resolved[i] = &record.ResolvedTask{Task: s.Task, State: s.State, Run: s.Run, Kept: s.Kept}
 	}
-	return resolved, changed
+	return resolved
 }
 
 // withResolved returns a copy of all with added appended, replacing any entry for the same task.

@@ -51,9 +51,6 @@ func (rn *runs) useNewest(r *run) {
 	rec, old, spec := rn.editRun(r), from.class.spec, to.class.spec
 	rn.tenants.removeRun(r, workflowOf(rn.jobByKey, r))
 	r.job.runs.count(r, -1)
-	if rec.Since != 0 { // earlier versions left the zone to the run's spec
-		rec.Zone = r.location().String()
-	}
 	rec.Deploy = to.rec.Number
 	rn.setParameters(r, values)
 	r.job.runs.count(r, 1)
@@ -122,8 +119,7 @@ func (rn *runs) keepDeploy(r *run, newest *deploy, m *misfit) {
 	rn.emitRunEvent(r, "run.stayed")
 }
 
-// explicitParameters returns the parameters that a run was started with, without the defaults of its spec. Records of
-// earlier versions do not list them; there, values other than the defaults count.
+// explicitParameters returns the parameters that a run was started with, without the defaults of its spec.
 func (r *run) explicitParameters(cl *class) map[string]string {
 	given := map[string]string{}
 	if r.shared != nil {
@@ -136,13 +132,6 @@ func (r *run) explicitParameters(cl *class) map[string]string {
 	for name, value := range r.rec.Parameters {
 		if slices.Contains(r.rec.Given, name) || cl.spec.Parameters[name].Default == nil {
 			given[name] = value
-		}
-	}
-	if len(r.rec.Given) == 0 {
-		for name, value := range r.rec.Parameters {
-			if value != cl.parameters().defaults.values[name] {
-				given[name] = value
-			}
 		}
 	}
 	return given

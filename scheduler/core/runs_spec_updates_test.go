@@ -137,6 +137,7 @@ func TestMoveRuns_OfEarlierVersion(t *testing.T) {
 			m.Deploy = 1
 		}
 	}
+	w.migrate()
 	w.do("fail over")
 	runs, tasks := w.countByDeploy()
 	require.Equal(t, map[uint32]int{2: 3}, runs)

@@ -101,13 +101,3 @@ func (s *state) rejectSecretsOf(j *job, d *deploy) {
 	back := cmp.Or(j.stableRecord(), j.target().rec)
 	s.setRejections(j, j.rejections().Reject(d.rec, back, d.rec.WasEndedByPerson()))
 }
-
-// upgradeRejections records the failed deploys of secrets that a release without rejections has left.
-func (s *state) upgradeRejections(j *job) {
-	for _, d := range j.deploys {
-		hasFailed := d.rec.Number > j.rec.Stable && d.rec.State.Terminal() && d.rec.State != deploySuperseded
-		if d.rec.Origin == 0 && hasFailed {
-			s.rejectSecretsOf(j, d)
-		}
-	}
-}

@@ -62,6 +62,7 @@ func TestRollBack_SkipsASecretThatFailedUnderARelease(t *testing.T) {
 	job, d := proto.CloneOf(w.service().rec), proto.CloneOf(w.service().latest().rec)
 	job.RejectedSecrets, d.Origin = nil, 0
 	w.records[record.JobKey(rotatedJob)], w.records[record.KeyOf(d)] = job, d
+	w.migrate()
 	w.do("fail over")
 	require.EqualValues(t, 4, w.must(RollBack{Job: rotatedJob}).Deploy)
 	w.requireRuns("one", 1)

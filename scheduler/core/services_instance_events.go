@@ -17,7 +17,7 @@ func (s *state) applyToInstance(j *job, number uint32, events ...instance.Event)
 		s.resetInstance(j, number)
 		return
 	}
-	next, agent := stateOf(slot.record()).After(events...), ""
+	next, agent := instance.StateOf(slot.record()).After(events...), ""
 	if j.isPerAgent() {
 		agent = cmp.Or(slot.agent, slot.record().GetAgent()) // the instance returns with its agent
 	} else if !j.rec.HasInstance(number) {

@@ -41,30 +41,17 @@ func (s *slot) state() instance.State {
 	if t := s.servedBy(); t != nil {
 		return instance.Serving(t.class.version(), t.class.isStateful()).After(t.job.settled())
 	}
-	return stateOf(s.record())
-}
-
-// stateOf decodes a record, which may be nil.
-func stateOf(rec *record.Instance) instance.State {
-	return instance.State{
-		Committed: reconcile.Version(rec.GetGeneration()), Basis: instance.Basis(rec.GetBasis()),
-		Fallback: reconcile.Version(rec.GetFallback()), Volumes: reconcile.Version(rec.GetVolumes()),
-		Served: reconcile.Version(rec.GetServed()), Exit: instance.Exit(rec.GetExit()), LeftAt: rec.GetLeftAt(),
-		RanIn: rec.GetRanIn(),
-	}
+	return instance.StateOf(s.record())
 }
 
 // setInstanceState stores the state of an instance, and its agent if that is not "".
 func (s *state) setInstanceState(j *job, number uint32, next instance.State, agent string) {
 	old := j.slot(number).record()
-	if next == stateOf(old) && agent == old.GetAgent() {
+	if next == instance.StateOf(old) && agent == old.GetAgent() {
 		return
 	}
 	s.editInstance(j, number, func(rec *record.Instance) {
-		rec.Generation, rec.Basis = uint32(next.Committed), record.InstanceBasis(next.Basis)
-		rec.Fallback, rec.Volumes = uint32(next.Fallback), uint32(next.Volumes)
-		rec.Served, rec.Exit, rec.LeftAt = uint32(next.Served), record.InstanceExit(next.Exit), next.LeftAt
-		rec.RanIn = next.RanIn
+		next.StoreIn(rec)
 		rec.Agent = agent
 	})
 }
@@ -76,13 +63,12 @@ func (s *state) resetInstance(j *job, number uint32) {
 
 // editInstance changes the record of an instance. It creates a missing record, and deletes an empty one.
 func (s *state) editInstance(j *job, number uint32, change func(*record.Instance)) {
-	rec := &record.Instance{Job: j.rec.Key, Number: number, JobCreatedAt: j.rec.CreatedAt}
+	rec := &record.Instance{Job: j.rec.Key, Number: number}
 	if old := j.slot(number).record(); old != nil {
 		rec = proto.CloneOf(old)
 	}
-	rec.UpdatedAt = s.now
 	change(rec)
-	if stateOf(rec) == (instance.State{}) && rec.Agent == "" && len(rec.Places) == 0 {
+	if instance.StateOf(rec) == (instance.State{}) && rec.Agent == "" && len(rec.Places) == 0 {
 		rec = nil
 	}
 	s.putInstance(j, number, rec)
@@ -114,7 +100,7 @@ func (s *slot) flushRecord() Record {
 	return s.stored.rec
 }
 
-// linkInstances gives instances their records. It deletes those of jobs that an earlier release has removed.
+// linkInstances gives instances their records.
 func (l *loader) linkInstances() {
 	c := l.core
 	slices.SortFunc(l.instances, func(a, b *record.Instance) int {
@@ -122,14 +108,12 @@ func (l *loader) linkInstances() {
 	})
 	for _, rec := range l.instances {
 		j := c.jobByKey[rec.Job]
-		switch {
-		case j != nil && j.rec.CreatedAt == rec.JobCreatedAt:
-			j.slot(rec.Number).stored = &storedInstance{rec: rec}
-			if len(rec.Places) > 0 {
-				j.displaced = append(j.displaced, rec.Number)
-			}
-		case c.quarantined.jobs[rec.Job] == nil:
-			c.delete(record.InstanceKey(rec.Job, rec.Number))
+		if j == nil { // it is quarantined
+			continue
+		}
+		j.slot(rec.Number).stored = &storedInstance{rec: rec}
+		if len(rec.Places) > 0 {
+			j.displaced = append(j.displaced, rec.Number)
 		}
 	}
 }

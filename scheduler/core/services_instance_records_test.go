@@ -63,6 +63,7 @@ func (c *storageCluster) upgrade(earlier map[string]Record) {
 	job.SettledThrough = 0
 	c.records[record.JobKey(database)] = job
 	c.records[record.KeyLeader] = &record.Leader{}
+	c.migrate()
 	c.failOver()
 }
 
@@ -106,7 +107,7 @@ func TestInstance_IgnoresRecordsFromBeforeADowngrade(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newFailedUpgrade(t)
 			c.must(PauseJob{Job: database})
-			earlier := maps.Clone(c.records)
+			earlier := c.asOf7f30900c()
 			c.failDeploys(0)
 			if removes {
 				c.must(RemoveJob{Job: database})

@@ -13,7 +13,7 @@ import (
 // Each kind of record has owners: the only subsystems that may create, change or delete it, directly or through a
 // helper such as a method of state. TestSubsystems reads this table. A kind has the name of its key in package record.
 //
-//	Accepted       runs Core
+//	Accepted       runs
 //	Agent          census
 //	AreaHold       holds
 //	Cluster        jobs master requests Core
@@ -25,7 +25,7 @@ import (
 //	Firehose       webhooks
 //	Group          rollouts jobs deploys groups quarantines
 //	Hold           holds
-//	Idempotency    requests Core
+//	Idempotency    requests
 //	Instance       retention offers tasks rosters services rollouts jobs deploys groups Core
 //	Job            tasks runs workflows rosters services rollouts jobs deploys oneOffs groups master
 //	Job            quarantines requests Core

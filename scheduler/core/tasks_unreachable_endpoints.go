@@ -13,7 +13,6 @@ func (ts *tasks) noteUnreachable(t *task) {
 	waits := ts.editTask(t).EditWaits()
 	waits.WasServing = t.rec.Ready
 	waits.UnconfirmedEndpoint = t.rec.Ready && ts.cluster.Outage != nil // reviewEndpoint decides in this step
-	waits.PresumedLost = false                                          // an earlier release may have left it
 }
 
 func (s *state) confirmedInstances(j *job) outage.Service {

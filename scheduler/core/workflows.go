@@ -255,7 +255,7 @@ func (fs *workflows) cancelChildren(s *workflowTask) {
 // It returns the stored entry.
 func (fs *workflows) recordResolved(w *run, done *record.ResolvedTask) *record.ResolvedTask {
 	rec := fs.editRun(w)
-	rec.Resolved, _ = fitReasons(w, withResolved(rec.Resolved, done))
+	rec.Resolved = fitReasons(w, withResolved(rec.Resolved, done))
 	w.workflow.resized = true
 	fs.charge(1 + len(rec.Resolved)/visitsPerUnit)
 	fs.chargeBytes(len(done.Reason) + len(done.Values))

@@ -59,6 +59,7 @@ func TestResolvedTasks_OfAnEarlierVersionAreTrimmed(t *testing.T) {
 			Reason: strings.Repeat("x", 6100)})
 	}
 	require.Greater(t, proto.Size(r), 495<<10)
+	w.migrate()
 	w.do("fail over")
 	w.end("a/prod/flow--first", []string{"FAILED", strings.Repeat("x", maxMessage)})
 	require.Equal(t, runFailed, w.run("a/prod/flow", id).State)

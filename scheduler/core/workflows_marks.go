@@ -66,7 +66,7 @@ func (fs *workflows) markTask(j *job, op MarkTask, actor string) (Result, *Error
 // markWaiting adds a mark to a rerun that has not started, and makes it a candidate to start.
 func (fs *workflows) markWaiting(w *run, mark *record.ResolvedTask) {
 	fs.tenants.removeRun(w, nil)
-	fs.editRun(w).Resolved, _ = fitReasons(w, withResolved(w.rec.Resolved, mark))
+	fs.editRun(w).Resolved = fitReasons(w, withResolved(w.rec.Resolved, mark))
 	fs.tenants.addRun(w, nil)
 	w.job.runs.enqueue(w, &w.job.runs.candidates)
 	fs.touch(w.job)

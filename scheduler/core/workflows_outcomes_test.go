@@ -21,6 +21,7 @@ func TestOutcomes_AreRecordedForARunOfAnEarlierVersion(t *testing.T) {
 	id := w.start("a/prod/flow", 1)[0]
 	w.end("a/prod/flow--verify", []string{"FAILED"})
 	w.run("a/prod/flow", id).Progress = nil
+	w.migrate()
 	w.do("fail over")
 	w.end("a/prod/flow--index", []string{"FINISHED"})
 	w.end("a/prod/flow--index", []string{"FINISHED"})

@@ -108,9 +108,6 @@ func (fs *workflows) resume() {
 				rec := fs.editRun(w)
 				rec.StartedAt, rec.TimedOutAt = min(rec.StartedAt, fs.now), min(rec.TimedOutAt, fs.now)
 			}
-			if fitted, changed := fitReasons(w, w.rec.Resolved); changed { // earlier versions kept all
-				fs.editRun(w).Resolved = fitted
-			}
 			for s := range w.workflow.reached {
 				if s.spec.Pool != "" {
 					fs.pools.countSlots(w, s)

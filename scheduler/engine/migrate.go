@@ -18,7 +18,7 @@ const migrationBatchBytes = journal.MaxEntryBytes / 2
 // migrate brings the journal's records up to record.Version. The writer must not be running.
 func (l *leadership) migrate(ctx context.Context, w *writer) error {
 	v := l.e.View()
-	changes, err := migrate.State(v.Cluster(), v.scan(""))
+	changes, err := migrate.State(v.Cluster(), v.scan(""), l.e.now().UnixMilli())
 	if err != nil {
 		return &unreadableError{err}
 	}

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // This file decides which records a caller may see. Lists, events, history, metrics and messages all use it.
@@ -123,7 +123,7 @@ func (c *caller) mayAudit(job, team string) bool {
 }
 
 // seesEvent reports whether c may see an event, which requires seeing its subject. Every reader sees the agents and
-// schedulers. Events from earlier versions do not name the owner of their webhook or group, so they are visible only to
+// schedulers. An event that does not name the owner of its webhook or group is visible only to
 // callers who see all webhooks or groups.
 func (c *caller) seesEvent(e *record.Event) bool {
 	kind, _, _ := strings.Cut(e.Type, ".")
@@ -169,29 +169,9 @@ func (c *caller) seesSeries(labels []*dto.LabelPair) bool {
 	return !hasTeam || c.sees(cmp.Or(value["job"], value["team"]+"/"+value["stage"]+"/"))
 }
 
-// taskName matches the name of a task. Released versions stored the name of the other task in the messages about a
-// preemption, regardless of who could read them.
-const taskName = `[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[0-9A-Za-z-]+`
-
-var (
-	preemptedBy = lazyregexp.New(`(makes room for |preempted by )(` + taskName + `)`)
-	preempts    = lazyregexp.New(`(: |, )(` + taskName + `)`)
-)
-
 // withoutPreemptor returns a stored message without the preempting task, if c may not see it.
-func (c *caller) withoutPreemptor(message string) string { return c.hideTasks(preemptedBy(), message) }
-
-// hideTasks hides the tasks that c may not see, whether they exist or not. pattern matches a prefix and a task.
-func (c *caller) hideTasks(pattern *regexp.Regexp, message string) string {
-	if c.seesAll() || !strings.Contains(message, "/") {
-		return message
-	}
-	return pattern.ReplaceAllStringFunc(message, func(match string) string {
-		if parts := pattern.FindStringSubmatch(match); !c.seesTask(parts[2]) {
-			return parts[1] + record.HiddenJob
-		}
-		return match
-	})
+func (c *caller) withoutPreemptor(message string) string {
+	return migrate.HidePreemptor(message, c.seesTask)
 }
 
 // seesTask reports whether c may read an instance or a run, named team/stage/name/ID.

@@ -65,6 +65,24 @@ func testVisible_NothingOfOtherTeams(t *testing.T) {
 	require.Contains(t, w.do("GET", "/metrics", "", alpha).body, "perigee_http_requests_total")
 }
 
+// Earlier releases stored the name of a preempting task, whoever could read the message. A reason stands in for that.
+func TestVisible_PreemptorInOldHistory(t *testing.T) {
+	bubble.Run(t, testVisible_PreemptorInOldHistory)
+}
+func testVisible_PreemptorInOldHistory(t *testing.T) {
+	w := begin(t, withAccess(httpapi.ReadsTeam), withHistory)
+	admin, alpha := w.token("admin", "*"), w.token("viewer", "alpha")
+	require.Equal(t, http.StatusCreated, w.do("PUT", "/v1/jobs/alpha/prod/site", service, admin).status)
+	paused := w.do("POST", "/v1/jobs/alpha/prod/site/pause?reason=makes+room+for+beta/prod/pay/0", "", admin)
+	require.Equal(t, http.StatusOK, paused.status, paused.body)
+	w.awaitHistory()
+	const events = "/v1/history/events?type=job.paused"
+	require.Contains(t, w.do("GET", events, "", admin).body, "makes room for beta/prod/pay/0")
+	seen := w.do("GET", events, "", alpha).body
+	require.Contains(t, seen, "makes room for another job")
+	require.NotContains(t, seen, "beta")
+}
+
 // A token for one stage learns that the team's quota is reached, but not from which other jobs, nor what
 // they use.
 func TestVisible_QuotaOfAStage(t *testing.T) { bubble.Run(t, testVisible_QuotaOfAStage) }

@@ -21,6 +21,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/events/cloudevent"
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // apiJob returns the API's form of a job, with its spec if withSpec is set.
@@ -257,7 +258,7 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 func (s *handlerDeps) apiEvent(c *caller, p engine.Published) api.Event {
 	e := cloudevent.ForReader(c.seesTask, s.Cluster, p.ID.String(), p.Event)
 	if p.Event.Type == "task.preempts" {
-		e.Data.Message = c.hideTasks(preempts(), e.Data.Message)
+		e.Data.Message = migrate.HideVictims(e.Data.Message, c.seesTask)
 	}
 	e.Data.Message, e.Data.Reason = c.withoutPreemptor(e.Data.Message), c.withoutPreemptor(e.Data.Reason)
 	e.Data.Diagnosis.Cause = c.withoutPreemptor(e.Data.Diagnosis.Cause)

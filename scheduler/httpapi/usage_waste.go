@@ -144,7 +144,7 @@ func addRetainedPeaks(v *engine.View, job *sizing.Job, sums *rollup.Sums, from i
 	})
 }
 
-// addUnrecordedRuns adds the retained runs that ended before usage was first recorded, as after an upgrade. Without
+// addUnrecordedRuns adds the retained runs that ended before usage was first recorded. Without
 // them, a weekly cron would get no advice for weeks. It returns the period that the job's sums then cover.
 func addUnrecordedRuns(v *engine.View, job *sizing.Job, used rollup.Jobs, p rollup.Period) rollup.Period {
 	recordedSince := cmp.Or(p.Since, rollup.Forever)

@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // workflowHandlers handles operations on the runs of workflows.
@@ -116,11 +117,11 @@ func (s *handlerDeps) checkWorkflow(v *engine.View, job JobPath) error {
 
 // apiRun returns the API's form of a run and its tasks.
 func (f *workflowReader) apiRun(ctx context.Context, w *record.Run, tasks []*flow.Task) api.WorkflowRun {
+	if d := f.definitionOf(ctx, w); d != nil {
+		w = migrate.WithZone(d.graph.Spec, w)
+	}
 	out := api.WorkflowRun{Run: runOf(w), Tasks: make([]api.TaskProgress, len(tasks))}
 	out.Archived = f.v.Run(w.Job, w.Id) == nil
-	if d := f.definitionOf(ctx, w); d != nil && w.Since != 0 && w.Zone == "" {
-		*out.Interval = runInterval(w.Since, w.Instant, d.zoneOf(w))
-	}
 	paused := f.v.Job(w.Job).GetPaused()
 	for i, t := range tasks {
 		out.Tasks[i] = taskProgress(f.v, w, t)

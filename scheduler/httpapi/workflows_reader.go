@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // workflowReader reads the runs of a workflow with their tasks, for one request. An ended run, its definition, and its
@@ -37,13 +38,10 @@ type definition struct {
 	graph  *flow.Graph    // nil if its spec is not known
 }
 
-// zoneOf returns the time zone of a run's interval. Earlier versions did not record it.
-func (d *definition) zoneOf(w *record.Run) *time.Location {
-	name := w.Zone
-	if s := d.graph.Spec.Schedule; name == "" && s != nil {
-		name = s.Zone
-	}
-	return cmp.Or(loadZone(name), time.UTC)
+// progress returns the tasks of a run, which may be from the history, and so from any release.
+func (d *definition) progress(w *record.Run, children map[string][]*record.Run) []*flow.Task {
+	w = migrate.WorkflowRun(d.graph, w, children)
+	return d.graph.Progress(cmp.Or(loadZone(w.Zone), time.UTC), w, children)
 }
 
 func (s *handlerDeps) newWorkflowReader(v *engine.View, job string) *workflowReader {
@@ -186,7 +184,7 @@ func (f *workflowReader) definitionOf(ctx context.Context, w *record.Run) *defin
 // run's record, so the tasks have neither runs nor values.
 func (f *workflowReader) outcomes(ctx context.Context, w *record.Run) []*flow.Task {
 	if d := f.definitionOf(ctx, w); d != nil && (w.Progress.GetFinal() || w.StartedAt == 0) {
-		return d.graph.Progress(d.zoneOf(w), w, nil)
+		return d.progress(w, nil)
 	}
 	tasks, _ := f.tasks(ctx, w) // if history fails, some runs have no tasks, but the list is still useful
 	return tasks
@@ -213,7 +211,7 @@ func (f *workflowReader) tasks(ctx context.Context, w *record.Run) ([]*flow.Task
 	for _, r := range children {
 		byTask[r.Parent.Task] = append(byTask[r.Parent.Task], r)
 	}
-	return d.graph.Progress(d.zoneOf(w), w, byTask), nil
+	return d.progress(w, byTask), nil
 }
 
 // indexChildRuns adds the live runs of a definition's tasks to f.childRuns. It takes one pass for each job, however

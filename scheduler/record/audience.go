@@ -16,7 +16,7 @@ type Audience struct {
 	Excerpt bool
 }
 
-// Entries of Event.About that are not teams. Neither can be the name of one, so earlier versions ignore them.
+// Entries of Event.About that are not teams. Neither can be the name of one.
 const (
 	stagePrefix   = "stage:"
 	excerptMarker = ":excerpt"

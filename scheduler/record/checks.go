@@ -5,7 +5,7 @@ import "github.com/perigee-sched/perigee/api"
 // Health returns the result of a task's last health check, which is unknown during its startup. It differs from
 // Healthy, which tolerates health.failures, and includes the readiness check.
 func (t *Task) Health() (isHealthy, isKnown bool) {
-	passed := t.CheckFailures == 0 || t.Check == "" // an older scheduler clears only Check
+	passed := t.CheckFailures == 0
 	if t.ChecksReadiness {
 		return t.Successes > 0 && passed, t.Successes > 0
 	}
@@ -36,7 +36,7 @@ func (t *Task) UnreadySince() int64 {
 	switch {
 	case t.UnreadyAt != 0:
 		return t.UnreadyAt
-	case t.ReadyAt != 0: // an earlier version has recorded no time
+	case t.ReadyAt != 0: // it stopped serving during a quarantine, or the time is not recorded
 		return max(t.ReadyAt, t.StateAt)
 	}
 	return t.CreatedAt

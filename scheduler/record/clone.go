@@ -70,9 +70,10 @@ func (s TaskState) Terminal() bool { return s >= TaskState_TASK_STATE_FINISHED }
 // Terminal reports whether a run in this state has ended.
 func (s RunState) Terminal() bool { return s >= RunState_RUN_STATE_SUCCEEDED }
 
-// ExitStatus returns the exit status of the main process, if it is known. Earlier versions did not set Exited.
+// ExitStatus returns the exit status of the main process, if it is known. Without a report, only a finished task
+// has one.
 func (t *Task) ExitStatus() (status int32, isKnown bool) {
-	return t.ExitCode, t.Exited || t.ExitCode != 0 || t.State == TaskState_TASK_STATE_FINISHED
+	return t.ExitCode, t.Exited || t.State == TaskState_TASK_STATE_FINISHED
 }
 
 // Moments decodes a task's timeline, oldest first.

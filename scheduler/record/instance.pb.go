@@ -133,21 +133,22 @@ func (InstanceExit) EnumDescriptor() ([]byte, []int) {
 // Instance is stored from the end of a task that has served until the next one is ready. At other times, the live task
 // is the instance's record, so a steady service has none. Package core/instance explains the fields up to ran_in.
 type Instance struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Number        uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	Generation    uint32                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"` // that it is committed to; 0: the job's stable one
-	Basis         InstanceBasis          `protobuf:"varint,4,opt,name=basis,proto3,enum=perigee.record.v1.InstanceBasis" json:"basis,omitempty"`
-	Fallback      uint32                 `protobuf:"varint,5,opt,name=fallback,proto3" json:"fallback,omitempty"` // generation
-	Volumes       uint32                 `protobuf:"varint,6,opt,name=volumes,proto3" json:"volumes,omitempty"`   // generation
-	Served        uint32                 `protobuf:"varint,7,opt,name=served,proto3" json:"served,omitempty"`     // generation
-	Exit          InstanceExit           `protobuf:"varint,8,opt,name=exit,proto3,enum=perigee.record.v1.InstanceExit" json:"exit,omitempty"`
-	LeftAt        int64                  `protobuf:"varint,9,opt,name=left_at,proto3" json:"left_at,omitempty"`
-	RanIn         uint32                 `protobuf:"varint,10,opt,name=ran_in,proto3" json:"ran_in,omitempty"` // number of a deploy
-	Agent         string                 `protobuf:"bytes,11,opt,name=agent,proto3" json:"agent,omitempty"`    // of a per-agent instance
-	Places        []*KeptPlace           `protobuf:"bytes,12,rep,name=places,proto3" json:"places,omitempty"`
-	UpdatedAt     int64                  `protobuf:"varint,13,opt,name=updated_at,proto3" json:"updated_at,omitempty"`
-	JobCreatedAt  int64                  `protobuf:"varint,14,opt,name=job_created_at,proto3" json:"job_created_at,omitempty"` // an earlier release leaves the record behind when it removes the job
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Job        string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Number     uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	Generation uint32                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"` // that it is committed to; 0: the job's stable one
+	Basis      InstanceBasis          `protobuf:"varint,4,opt,name=basis,proto3,enum=perigee.record.v1.InstanceBasis" json:"basis,omitempty"`
+	Fallback   uint32                 `protobuf:"varint,5,opt,name=fallback,proto3" json:"fallback,omitempty"` // generation
+	Volumes    uint32                 `protobuf:"varint,6,opt,name=volumes,proto3" json:"volumes,omitempty"`   // generation
+	Served     uint32                 `protobuf:"varint,7,opt,name=served,proto3" json:"served,omitempty"`     // generation
+	Exit       InstanceExit           `protobuf:"varint,8,opt,name=exit,proto3,enum=perigee.record.v1.InstanceExit" json:"exit,omitempty"`
+	LeftAt     int64                  `protobuf:"varint,9,opt,name=left_at,proto3" json:"left_at,omitempty"`
+	RanIn      uint32                 `protobuf:"varint,10,opt,name=ran_in,proto3" json:"ran_in,omitempty"` // number of a deploy
+	Agent      string                 `protobuf:"bytes,11,opt,name=agent,proto3" json:"agent,omitempty"`    // of a per-agent instance
+	Places     []*KeptPlace           `protobuf:"bytes,12,rep,name=places,proto3" json:"places,omitempty"`
+	// Only for package migrate: 7f30900c wrote these in case that an older release would lead after it.
+	UpdatedAt     int64 `protobuf:"varint,13,opt,name=updated_at,proto3" json:"updated_at,omitempty"`
+	JobCreatedAt  int64 `protobuf:"varint,14,opt,name=job_created_at,proto3" json:"job_created_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

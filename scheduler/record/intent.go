@@ -1,7 +1,7 @@
 package record
 
-// IntentRevision returns the revision of a job's intent, or 0 if j is nil. Releases without intents have recorded only
-// the job's creation.
+// IntentRevision returns the revision of a job's intent, or 0 if j is nil. A job that nobody has submitted itself, like
+// that of a workflow's task, has only its creation.
 func (j *Job) IntentRevision() uint64 {
 	if j.GetIntent() == nil {
 		return uint64(j.GetCreatedAt())

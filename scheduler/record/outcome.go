@@ -13,7 +13,8 @@ func (d *Deploy) IsRestart() bool {
 // WasEndedByPerson reports whether somebody has cancelled or reversed a deploy. d may be nil.
 func (d *Deploy) WasEndedByPerson() bool { return d.GetEndedBy() != "" || namesPerson(d.GetReason()) }
 
-// namesPerson recognizes the reasons that are the only record of a person's action in releases without ended_by.
+// namesPerson recognizes the reason of a person's action. EndedBy may be unset then, as in the finished deploys that a
+// cancelled group reverses, and in a group that was cancelled in quarantine.
 func namesPerson(reason string) bool {
 	return strings.HasPrefix(reason, "cancelled by ") || strings.HasPrefix(reason, "rolled back by ")
 }
@@ -26,13 +27,9 @@ func (g *Group) WasEndedByPerson() bool {
 
 // OutcomeFor returns what a group has done to one of its jobs so far.
 func (g *Group) OutcomeFor(job string) *GroupOutcome {
-	out := &GroupOutcome{State: int32(g.State), EndedByPerson: g.WasEndedByPerson(), CreatedAt: g.CreatedAt}
-	if m := g.Member(job); m.GetBasedOn() != 0 {
-		out.LeftMissing = m.Created && m.SupersededBy == "" && (m.Deploy == 0 || m.Removed)
-	} else { // releases without intents removed each job that had nothing to return to
-		out.LeftMissing = m.GetBack() == 0
-	}
-	return out
+	m := g.Member(job)
+	return &GroupOutcome{State: int32(g.State), EndedByPerson: g.WasEndedByPerson(), CreatedAt: g.CreatedAt,
+		LeftMissing: m.GetCreated() && m.SupersededBy == "" && (m.Deploy == 0 || m.Removed)}
 }
 
 // FindJob returns the index of a job's record, or its insertion point, and whether it exists. r may be nil.

@@ -1035,7 +1035,7 @@ type Leader struct {
 	Version          string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	ElectedAt        int64                  `protobuf:"varint,4,opt,name=elected_at,proto3" json:"elected_at,omitempty"`
 	Subscriptions    uint64                 `protobuf:"varint,5,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`         // number of SUBSCRIBE calls in this leadership
-	RecordsInstances bool                   `protobuf:"varint,6,opt,name=records_instances,proto3" json:"records_instances,omitempty"` // it keeps the Instance records up to date, unlike releases up to a514cb21
+	RecordsInstances bool                   `protobuf:"varint,6,opt,name=records_instances,proto3" json:"records_instances,omitempty"` // only for package migrate: set by 7f30900c, the first release with Instance records
 	UnsubscribedAt   int64                  `protobuf:"varint,100,opt,name=unsubscribed_at,proto3" json:"unsubscribed_at,omitempty"`   // since when no leader has been subscribed to Mesos; 0 while this one is
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1167,7 +1167,7 @@ type Job struct {
 	SettledThrough  uint32                      `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
 	FailingSidecars map[string]*InstanceNumbers `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name: where it keeps failing in the stable version
 	DependencyWait  string                      `protobuf:"bytes,126,opt,name=dependency_wait,proto3" json:"dependency_wait,omitempty"`                                                                             // the outage of another system for which an instance keeps its task; "" if none does
-	Intent          *Intent                     `protobuf:"bytes,150,opt,name=intent,proto3" json:"intent,omitempty"`                                                                                               // unset if a release without intents has written it
+	Intent          *Intent                     `protobuf:"bytes,150,opt,name=intent,proto3" json:"intent,omitempty"`                                                                                               // unset until somebody submits something for the job
 	RejectedSecrets map[string]*RejectedSecret  `protobuf:"bytes,160,rep,name=rejected_secrets,proto3" json:"rejected_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the names of the secrets
 	SecretWait      string                      `protobuf:"bytes,161,opt,name=secret_wait,proto3" json:"secret_wait,omitempty"`                                                                                     // why a new version of a secret waits for a person; "" if none does
 	Sources         []*SourceCheck              `protobuf:"bytes,180,rep,name=sources,proto3" json:"sources,omitempty"`                                                                                             // of its current deploys, including those of a workflow's tasks
@@ -3367,7 +3367,7 @@ type GroupMember struct {
 	Signatures      []byte                  `protobuf:"bytes,11,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                 // JSON of a list of api.Signature, until then
 	CheckedTasks    map[string]*CheckedTask `protobuf:"bytes,12,rep,name=checked_tasks,proto3" json:"checked_tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of a workflow, by task, until then
 	ScaleBefore     *ScaleSnapshot          `protobuf:"bytes,13,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
-	BasedOn         uint64                  `protobuf:"varint,150,opt,name=based_on,proto3" json:"based_on,omitempty"`          // the revision that the group gave the job's intent; 0 from a release without intents
+	BasedOn         uint64                  `protobuf:"varint,150,opt,name=based_on,proto3" json:"based_on,omitempty"`          // the revision that the group gave the job's intent
 	SupersededBy    string                  `protobuf:"bytes,151,opt,name=superseded_by,proto3" json:"superseded_by,omitempty"` // a later submission, such as "a deploy by ann"
 	Digest          string                  `protobuf:"bytes,152,opt,name=digest,proto3" json:"digest,omitempty"`               // of spec
 	Created         bool                    `protobuf:"varint,153,opt,name=created,proto3" json:"created,omitempty"`            // the job did not exist before the group
@@ -4940,7 +4940,7 @@ type Task struct {
 	Infrastructure   bool    `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`           // ended by the cluster, so the failure does not count
 	Replace          bool    `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                         // to be replaced by a similar task that starts before this one stops
 	MustRestart      bool    `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`               // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	OnlyTask         bool    `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                    // created during a deploy or rollback as the only task of its instance; for earlier releases
+	OnlyTask         bool    `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                    // created during a deploy or rollback as the only task of its instance
 	Overlapped       bool    `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`                  // it is stopping, and another task of its instance has overlapped with it
 	Unchecked        bool    `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                     // an earlier version started it while the job ignored health checks, so it has none
 	AnswersPings     bool    `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`            // its executor has said so in a report
@@ -4980,10 +4980,10 @@ type Task struct {
 	Avoid         *string  `protobuf:"bytes,40,opt,name=avoid,proto3,oneof" json:"avoid,omitempty"`         // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
-	Memory     uint32            `protobuf:"varint,61,opt,name=memory,proto3" json:"memory,omitempty"`           // requested memory, in MiB; 0 in records of earlier versions
-	Disk       uint32            `protobuf:"varint,74,opt,name=disk,proto3" json:"disk,omitempty"`               // requested disk space, in MiB; 0 in records of earlier versions
-	Gpus       uint32            `protobuf:"varint,75,opt,name=gpus,proto3" json:"gpus,omitempty"`               // requested GPUs; 0 in records of earlier versions
+	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; may be 0 in the history
+	Memory     uint32            `protobuf:"varint,61,opt,name=memory,proto3" json:"memory,omitempty"`           // requested memory, in MiB; may be 0 in the history
+	Disk       uint32            `protobuf:"varint,74,opt,name=disk,proto3" json:"disk,omitempty"`               // requested disk space, in MiB; may be 0 in the history
+	Gpus       uint32            `protobuf:"varint,75,opt,name=gpus,proto3" json:"gpus,omitempty"`               // requested GPUs; may be 0 in the history
 	Successor  uint32            `protobuf:"varint,87,opt,name=successor,proto3" json:"successor,omitempty"`     // the generation that the reconciler stopped it for; 0 if it ended otherwise
 	UsedMemory uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
 	UsedCpu    uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms

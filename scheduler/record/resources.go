@@ -32,7 +32,7 @@ func (r *RunResources) API() *api.RunResources {
 	}
 }
 
-// Requests returns the resources that a task requests, with its sidecars. They are 0 in records of earlier versions.
+// Requests returns the resources that a task requests, with its sidecars. They may be 0 in the history.
 func (t *Task) Requests() api.Resources {
 	return api.Resources{CPUs: float64(t.Cpus) / 1000, Memory: api.Bytes(t.Memory) * api.MiB,
 		Disk: api.Bytes(t.Disk) * api.MiB, GPUs: int(t.Gpus)}

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -81,8 +80,7 @@ func (v *Volume) BelongsWith(other *Volume) bool {
 	if v.Instance != other.Instance || v.Agent != other.Agent || v.Abandoned != other.Abandoned || other.IsLeaving() {
 		return false
 	}
-	// Earlier versions recorded no time.
-	return !v.Abandoned || cmp.Or(v.AbandonedAt, v.CreatedAt) == cmp.Or(other.AbandonedAt, other.CreatedAt)
+	return !v.Abandoned || v.AbandonedAt == other.AbandonedAt
 }
 
 // Usage returns the last measurement, or nil if there is none of the data that the volume has now.

@@ -84,7 +84,7 @@ func OfEnded(t *record.Task) api.Diagnosis {
 		NextStep: "Read the task's output, and fix the error.", Command: logsCommand(t)}
 }
 
-// describeLimit returns a suffix for a limit in MiB, which records of earlier versions lack.
+// describeLimit returns a suffix for a limit in MiB, which may be unknown in the history.
 func describeLimit(limit uint32) string {
 	if limit == 0 {
 		return ""

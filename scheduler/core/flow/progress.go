@@ -18,27 +18,36 @@ type Task struct {
 	Detail  *record.OutcomeDetail // never nil; must not be changed
 	Runs    []*record.Run         // in the order of their items
 	Settled *record.ResolvedTask  // nil if there is none
+	Sources *Sources              // of its inputs
 
-	stopping bool // it was marked, and has runs that have not ended
-	sources  *Sources
-	output   *Output // see loadOutput
+	stopping bool    // it was marked, and has runs that have not ended
+	output   *Output // see Output
 }
 
 // Progress returns the tasks of a workflow run, in graph order. runs has the child runs by task name, in any order. If
 // the run's progress is final, only Values and Items need them.
 func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*record.Run) []*Task {
+	all := g.Recorded(zone, w, runs)
+	for _, t := range all {
+		t.complete(w)
+	}
+	return all
+}
+
+// Recorded is like Progress, but derives nothing: a task without an outcome waits, and its Detail may be nil.
+func (g *Graph) Recorded(zone *time.Location, w *record.Run, runs map[string][]*record.Run) []*Task {
 	all := make([]*Task, len(g.Nodes))
 	sources := &Sources{Parameters: w.Parameters, Interval: IntervalOf(w.Since, w.Instant, zone)}
 	sources.Task = func(name string) (*Output, State) {
 		t := all[g.Node(name).Index]
-		return t.loadOutput(), t.State
+		return t.Output(), t.State
 	}
 	sources.Partial = func(name string) *Output {
 		t := all[g.Node(name).Index]
 		return NewOutput(t.Node, PartialValues(t.Node, t.Settled, t.itemValues()).Text())
 	}
 	for i, n := range g.Nodes {
-		all[i] = &Task{Node: n, Runs: runs[n.Name], sources: sources.For(n)}
+		all[i] = &Task{Node: n, Runs: runs[n.Name], Sources: sources.For(n)}
 		slices.SortFunc(all[i].Runs, func(a, b *record.Run) int { return cmp.Compare(a.Parent.Item, b.Parent.Item) })
 	}
 	for _, s := range w.Resolved {
@@ -49,16 +58,8 @@ func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*
 	for _, o := range w.Progress.GetTasks() {
 		if int(o.Task) < len(g.byRank) && int(o.State) < len(stateNames) {
 			t := all[g.byRank[o.Task].Index]
-			t.State, t.Stopped, t.Detail = State(o.State), o.Stopped, o.Detail
-			wasCutShort := o.Stopped && (t.State == Running || t.State == Cancelled)
-			t.Overran = o.Overran || wasCutShort // earlier versions recorded only the stop
+			t.State, t.Stopped, t.Overran, t.Detail = State(o.State), o.Stopped, o.Overran, o.Detail
 		}
-	}
-	if w.StartedAt != 0 && isUnrecorded(w, all) {
-		migrate(w, all)
-	}
-	for _, t := range all {
-		t.complete(w)
 	}
 	return all
 }
@@ -74,7 +75,7 @@ func (t *Task) complete(w *record.Run) {
 	case w.State.Terminal():
 		t.State = Cancelled
 	}
-	t.stopping = t.isMarkedOrKept() &&
+	t.stopping = t.IsMarkedOrKept() &&
 		slices.ContainsFunc(t.Runs, func(r *record.Run) bool { return !r.State.Terminal() })
 	if d := t.Detail; d == nil || t.State == Running {
 		t.Detail = &record.OutcomeDetail{
@@ -130,10 +131,10 @@ type Item struct {
 
 // Items returns the items of a mapped task, or nil if the run has not expanded it.
 func (t *Task) Items() []Item {
-	if t.Task.Each == nil || t.Detail.Items == 0 && t.State != Succeeded || t.isMarkedOrKept() && len(t.Runs) == 0 {
+	if t.Task.Each == nil || t.Detail.Items == 0 && t.State != Succeeded || t.IsMarkedOrKept() && len(t.Runs) == 0 {
 		return nil
 	}
-	list, _ := t.sources.Items(t.Task.Each) // empty if the task could not start
+	list, _ := t.Sources.Items(t.Task.Each) // empty if the task could not start
 	items := make([]Item, list.Len())
 	kept := MatchKept(t.Node, list, t.Settled.GetKept())
 	for i := range items {
@@ -142,7 +143,7 @@ func (t *Task) Items() []Item {
 	}
 	for _, r := range t.Runs {
 		i := max(int(r.Parent.Item)-1, 0)
-		for len(items) <= i { // earlier versions made one item of an empty value
+		for len(items) <= i { // a run may have been started for a value that is no list
 			items = append(items, Item{})
 		}
 		items[i].Run, items[i].Values = r, r.Values
@@ -150,8 +151,8 @@ func (t *Task) Items() []Item {
 	return items
 }
 
-// isMarkedOrKept reports whether the task was marked, or kept as a whole.
-func (t *Task) isMarkedOrKept() bool {
+// IsMarkedOrKept reports whether the task was marked, or kept as a whole.
+func (t *Task) IsMarkedOrKept() bool {
 	return t.Settled.GetState() == record.RunState_RUN_STATE_SUCCEEDED
 }
 
@@ -160,7 +161,7 @@ func (t *Task) Values() Values {
 	switch {
 	case t.State != Succeeded:
 		return nil
-	case t.isMarkedOrKept():
+	case t.IsMarkedOrKept():
 		return ParseValues(t.Settled.Values)
 	case t.Task.Each == nil:
 		return ParseValues(t.ownValues())
@@ -183,11 +184,11 @@ func (t *Task) ownValues() []byte {
 	return t.Runs[0].Values
 }
 
-// loadOutput returns the output of the task, nil unless it has succeeded.
-func (t *Task) loadOutput() *Output {
+// Output returns the output of the task, nil unless it has succeeded.
+func (t *Task) Output() *Output {
 	switch {
 	case t.output != nil, t.State != Succeeded:
-	case t.isMarkedOrKept():
+	case t.IsMarkedOrKept():
 		t.output = ResolvedOutput(t.Node, t.Settled)
 	case t.Task.Each == nil:
 		t.output = NewOutput(t.Node, t.ownValues())

@@ -19,14 +19,6 @@ func fanOut() *Graph {
 	}})
 }
 
-func TestProgress_HalfOfAFanOutHasNotSucceeded(t *testing.T) {
-	t.Parallel()
-	w := &record.Run{State: record.RunState_RUN_STATE_CANCELLED, Cancel: true, StartedAt: 1}
-	first := &record.Run{State: record.RunState_RUN_STATE_SUCCEEDED, Parent: &record.Parent{Task: "load", Item: 1}}
-	tasks := fanOut().Progress(time.UTC, w, map[string][]*record.Run{"load": {first}})
-	require.Equal(t, Cancelled, tasks[0].State)
-}
-
 func TestOutput_JoinsTheValuesOfItems(t *testing.T) {
 	t.Parallel()
 	g := fanOut()
@@ -58,24 +50,6 @@ func TestProgress_ShowsWhatWasRecorded(t *testing.T) {
 	tasks := fanOut().Progress(time.UTC, w, nil)
 	require.Equal(t, []State{Failed, Skipped}, []State{tasks[0].State, tasks[1].State},
 		"the rules are not applied again")
-}
-
-func TestProgress_OfAnEarlierVersion(t *testing.T) {
-	t.Parallel()
-	begun := &record.Progress{Tasks: []*record.Outcome{{State: record.OutcomeState_OUTCOME_STATE_RUNNING}}}
-	for name, progress := range map[string]*record.Progress{"began the run": nil, "took it over": begun} {
-		var runs []*record.Run
-		for item := range uint32(3) {
-			runs = append(runs, &record.Run{
-				State: record.RunState_RUN_STATE_SUCCEEDED, Parent: &record.Parent{Task: "load", Item: item + 1},
-			})
-		}
-		runs[1].State = record.RunState_RUN_STATE_FAILED
-		w := &record.Run{State: record.RunState_RUN_STATE_FAILED, StartedAt: 1, Progress: progress}
-		tasks := fanOut().Progress(time.UTC, w, map[string][]*record.Run{"load": runs})
-		require.Equal(t, []State{Failed, UpstreamFailed}, []State{tasks[0].State, tasks[1].State}, name)
-		require.Equal(t, Item{Text: "b", Run: runs[1]}, tasks[0].Items()[1], name)
-	}
 }
 
 func TestItemName(t *testing.T) {

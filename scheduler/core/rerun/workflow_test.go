@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 func TestPlan_KeepsOnlyUsedValuesIfAllAreTooLarge(t *testing.T) {
@@ -29,6 +30,7 @@ func TestPlan_KeepsOnlyUsedValuesIfAllAreTooLarge(t *testing.T) {
 			"load": {Each: &api.Each{Items: items}}, "next": {Each: &api.Each{From: "load." + value}}}})
 	}
 	earlier, graph := &record.Run{State: record.RunState_RUN_STATE_FAILED, StartedAt: 1}, taking("rows")
+	earlier = migrate.WorkflowRun(graph, earlier, map[string][]*record.Run{"load": runs})
 	run, preview, err := Workflow{
 		Earlier: earlier,
 		Graph:   graph,

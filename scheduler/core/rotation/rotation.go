@@ -6,6 +6,7 @@
 package rotation
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -174,15 +175,7 @@ func (j Job) BeforeRotation() (newest *record.Deploy) {
 }
 
 // Origin returns the number of the deploy that has brought a deploy's spec.
-func Origin(d *record.Deploy) uint32 {
-	switch {
-	case d.Origin != 0:
-		return d.Origin
-	case d.IsRestart(): // of a release without origins
-		return d.Of
-	}
-	return d.Number
-}
+func Origin(d *record.Deploy) uint32 { return cmp.Or(d.Origin, d.Number) }
 
 // sharesOrigin reports whether only bounces and changes of secrets lie between two deploys.
 func sharesOrigin(a, b *record.Deploy) bool {

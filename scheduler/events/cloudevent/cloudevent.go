@@ -31,7 +31,7 @@ func New(cluster, id string, e *record.Event) api.Event {
 			instance := e.Instance
 			data.Instance = &instance
 		}
-		if e.Exited || e.ExitCode != 0 || e.Type == "task.finished" { // earlier versions did not set Exited
+		if e.Exited || e.Type == "task.finished" { // like record.Task.ExitStatus
 			code := e.ExitCode
 			data.ExitCode = &code
 		}

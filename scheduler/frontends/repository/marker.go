@@ -38,8 +38,7 @@ func (f *follower) checkQuarantine(ctx context.Context, repo *record.Repository,
 	if repo.Checking == "" {
 		return nil
 	}
-	// A leader of an earlier version ignores the marker, and may have deployed the commit since.
-	crashed := repo.Checking == tip && !f.isDeployed(repo, tip) && !f.hasMarked(f.Name, repo.CheckingEpoch)
+	crashed := repo.Checking == tip && !f.hasMarked(f.Name, repo.CheckingEpoch)
 	if crashed {
 		reason := fmt.Sprintf("the last leader ended abruptly while it checked commit %.8s", tip)
 		about := record.Audience{Teams: f.owners(repo), Stages: f.Stages}.About()

@@ -27,7 +27,7 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-func TestRetry_RecognizesPeopleInReleasedRecords(t *testing.T) {
+func TestRetry_RecognizesPeopleInReasons(t *testing.T) {
 	t.Parallel()
 	for reason, want := range map[string]bool{
 		"rolled back by ann; the instances are back on deploy 1": true,

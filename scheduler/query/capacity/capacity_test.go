@@ -70,6 +70,9 @@ func (c *cluster) add(n int, job string, state record.TaskState, agent int, bega
 			CreatedAt: c.state.Now - began*minute,
 			Group:     "build",
 		}
+		needs := c.specs[job].Needs()
+		t.Cpus, t.Memory = uint32(needs.CPUs*1000), uint32(needs.Memory/api.MiB)
+		t.Disk, t.Gpus = uint32(needs.Disk/api.MiB), uint32(needs.GPUs)
 		if c.specs[job].Kind != api.KindService {
 			t.Run = t.Id
 		}

@@ -195,15 +195,7 @@ func (l *load) addPending(s *State, lanes map[laneKey]*lane, t *record.Task) {
 
 // needsOf returns the resources that a task needs, including its executor.
 func needsOf(s *State, t *record.Task) placement.Amounts {
-	a := placement.AmountsOf(t.Requests())
-	if spec := s.Spec(t.Job, t.Deploy); spec != nil && !t.Sized { // records of earlier versions lack amounts
-		needs := placement.NeedsOf(spec)
-		if t.Memory == 0 {
-			a = needs
-		}
-		a.Disk, a.GPUs = needs.Disk, needs.GPUs
-	}
-	return a.Plus(s.Observed.Overhead)
+	return placement.AmountsOf(t.Requests()).Plus(s.Observed.Overhead)
 }
 
 // needsCache remembers the last result of needsOf, which consecutive tasks mostly share.

@@ -27,18 +27,47 @@ func Unmarshal(value []byte, m record.Message) error {
 	if err := proto.Unmarshal(value, m); err != nil {
 		return err
 	}
-	upgrade(m)
+	Record(m)
 	return nil
 }
 
-// upgrade sets the fields that the release which wrote a record did not have. It must change none of today's records.
-func upgrade(m record.Message) {
+// Record sets the fields that the release which wrote a record or an event did not have. It changes nothing that this
+// release writes, since a leader keeps its own writes without decoding them.
+func Record(m record.Message) {
 	switch m := m.(type) {
+	case *record.Task:
+		upgradeTask(m)
+	case *record.Event:
+		m.Exited = m.Exited || m.ExitCode != 0
 	case *record.Run:
-		m.Stayed = m.Stayed || strings.HasPrefix(m.Reason, "stays on deploy ")
+		upgradeRun(m)
 	case *record.Rollout:
 		if cause, ok := strings.CutPrefix(m.PauseReason, "it failed: "); ok {
 			m.PauseFailure, m.FailedAt = cause, m.PausedAt
 		}
+	case *record.Volume:
+		if m.Abandoned && m.AbandonedAt == 0 { // volumes that were created together were abandoned together
+			m.AbandonedAt = m.CreatedAt
+		}
+	}
+}
+
+func upgradeTask(t *record.Task) {
+	t.Exited = t.Exited || t.ExitCode != 0
+	if t.Check == "" { // a leader that did not know the count has cleared only the text
+		t.CheckFailures = 0
+	}
+	hasReturned := !t.State.Terminal() && t.State != record.TaskState_TASK_STATE_UNREACHABLE
+	if hasReturned && t.Waits.GetPresumedLost() {
+		t.Waits.PresumedLost = false
+	}
+}
+
+func upgradeRun(r *record.Run) {
+	r.Stayed = r.Stayed || strings.HasPrefix(r.Reason, "stays on deploy ")
+	for _, o := range r.Progress.GetTasks() {
+		wasCutShort := o.State == record.OutcomeState_OUTCOME_STATE_RUNNING ||
+			o.State == record.OutcomeState_OUTCOME_STATE_CANCELLED
+		o.Overran = o.Overran || o.Stopped && wasCutShort
 	}
 }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,17 +10,37 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-func TestDecode_ReadsFactsFromEarlierMessages(t *testing.T) {
-	decode := func(key string, m record.Message) record.Message {
-		value, err := proto.Marshal(m)
-		require.NoError(t, err)
-		m, err = Decode(key, value)
-		require.NoError(t, err)
-		return m
+func TestUnmarshal_UpgradesRecords(t *testing.T) {
+	const running = record.TaskState_TASK_STATE_RUNNING
+	stopped := func(overran bool) *record.Run {
+		return &record.Run{Progress: &record.Progress{Tasks: []*record.Outcome{
+			{State: record.OutcomeState_OUTCOME_STATE_CANCELLED, Stopped: true, Overran: overran},
+			{State: record.OutcomeState_OUTCOME_STATE_SUCCEEDED, Stopped: true}}}}
 	}
-	run := decode(record.RunKey("a/b/c", "1"), &record.Run{Reason: "stays on deploy 1: no such parameter"})
-	require.True(t, run.(*record.Run).Stayed)
-	r := decode(record.RolloutKey("a/b/c"),
-		&record.Rollout{PausedAt: 7, PauseReason: "it failed: too slow"}).(*record.Rollout)
-	require.Equal(t, []any{"too slow", int64(7)}, []any{r.PauseFailure, r.FailedAt})
+	for _, c := range []struct{ stored, want record.Message }{
+		{&record.Task{ExitCode: 3}, &record.Task{ExitCode: 3, Exited: true}},
+		{&record.Event{ExitCode: 3}, &record.Event{ExitCode: 3, Exited: true}},
+		{&record.Task{CheckFailures: 2}, &record.Task{}},
+		{&record.Task{State: running, Waits: &record.TaskWaits{PresumedLost: true}},
+			&record.Task{State: running, Waits: &record.TaskWaits{}}},
+		{&record.Run{Reason: "stays on deploy 1: no"}, &record.Run{Reason: "stays on deploy 1: no", Stayed: true}},
+		{stopped(false), stopped(true)},
+		{&record.Rollout{PausedAt: 7, PauseReason: "it failed: slow"},
+			&record.Rollout{PausedAt: 7, PauseReason: "it failed: slow", PauseFailure: "slow", FailedAt: 7}},
+		{&record.Volume{Abandoned: true, CreatedAt: 5}, &record.Volume{Abandoned: true, CreatedAt: 5, AbandonedAt: 5}},
+	} {
+		value, err := proto.Marshal(c.stored)
+		require.NoError(t, err)
+		got := c.stored.ProtoReflect().New().Interface()
+		require.NoError(t, Unmarshal(value, got))
+		require.True(t, proto.Equal(c.want, got), "%v became %v", c.stored, got)
+	}
+}
+
+func TestHide_TasksOfOtherTeams(t *testing.T) {
+	sees := func(task string) bool { return strings.HasPrefix(task, "alpha/") }
+	require.Equal(t, "makes room for another job", HidePreemptor("makes room for beta/prod/pay/0", sees))
+	require.Equal(t, "preempted by alpha/prod/site/1", HidePreemptor("preempted by alpha/prod/site/1", sees))
+	require.Equal(t, "a1: alpha/devel/x/0, another job",
+		HideVictims("a1: alpha/devel/x/0, beta/devel/y/20261121T020000Z", sees))
 }

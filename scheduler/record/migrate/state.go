@@ -3,6 +3,8 @@ package migrate
 import (
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,10 +21,10 @@ type Write struct {
 type Change []Write
 
 // State returns the changes that bring a state up to record.Version, or none if it is current or empty. It fails for a
-// state of a later release. records must come from Decode, and are not modified.
+// state of a later release. records must come from Decode, and are not modified. now is in Unix ms.
 //
 // The caller stores the changes in order. The last one sets the version, so if it stops early, State returns the rest.
-func State(cluster *record.Cluster, records iter.Seq2[string, record.Message]) ([]Change, error) {
+func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], now int64) ([]Change, error) {
 	switch {
 	case cluster == nil || cluster.RecordVersion == record.Version:
 		return nil, nil
@@ -30,7 +32,24 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message]) (
 		return nil, fmt.Errorf("the state has records of version %d, but this program knows only up to version %d: "+
 			"use the release that wrote it, or a later one", cluster.RecordVersion, record.Version)
 	}
+	s := newSnapshot(cluster, records, now)
+	s.dropLeftovers()
+	for _, key := range slices.Sorted(maps.Keys(s.jobs)) {
+		j := s.jobs[key]
+		if j.target() == nil { // it is damaged, which core reports unless the job is quarantined
+			continue
+		}
+		s.recordInstances(j)
+		s.beginMissingRollout(j)
+		s.recordOrigins(j)
+		s.sizeTasks(j)
+		s.completeRuns(j)
+	}
+	for _, g := range s.groups {
+		s.completeMembers(g)
+	}
 	current := proto.CloneOf(cluster)
 	current.RecordVersion = record.Version
-	return []Change{{{record.KeyCluster, current}}}, nil
+	s.store(Write{record.KeyCluster, current})
+	return s.changes, nil
 }

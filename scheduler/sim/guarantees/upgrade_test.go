@@ -2,10 +2,12 @@ package guarantees
 
 import (
 	"cmp"
+	"maps"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
 // endedTasksKept is how many ended tasks of an instance the journal keeps.
@@ -20,9 +22,9 @@ func upgrade(w *world) {
 		switch rec := rec.(type) {
 		case *record.Instance:
 			delete(w.journal, key)
-		case *record.Leader:
+		case *record.Cluster:
 			rec = proto.CloneOf(rec)
-			rec.RecordsInstances = false
+			rec.RecordVersion = 0
 			w.journal[key] = rec
 		case *record.Job:
 			rec = proto.CloneOf(rec)
@@ -32,6 +34,12 @@ func upgrade(w *world) {
 			rec = proto.CloneOf(rec)
 			rec.Overlapped = false
 			w.journal[key] = rec
+		}
+	}
+	cluster := w.journal[record.KeyCluster].(*record.Cluster)
+	for _, change := range must(migrate.State(cluster, maps.All(w.journal), w.now.UnixMilli())) {
+		for _, write := range change {
+			w.journal[write.Key] = write.Record // none is a deletion, since there are no leftovers
 		}
 	}
 	w.forgetInstances()

@@ -25,7 +25,8 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{t, new(contents.State)}
-	w.put(record.KeyCluster, &record.Cluster{Incarnation: "abcd", FrameworkId: "f-1", SequenceThrough: 20_000})
+	w.put(record.KeyCluster, &record.Cluster{Incarnation: "abcd", FrameworkId: "f-1", SequenceThrough: 20_000,
+		RecordVersion: record.Version})
 	w.put(record.KeyLeader, &record.Leader{Scheduler: "s1"})
 	w.put(record.RecorderKey("s1"), &record.Recorder{Address: "s1", Through: 5000})
 	return w
@@ -91,6 +92,17 @@ func get[T any, M interface {
 }
 
 const service = `"kind":"service","instances":3,"ready":{"after":"0s"}`
+
+func TestBegin_MigratesTheBackupOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.put(record.KeyCluster, &record.Cluster{Incarnation: "abcd"})
+	w.task("abcd-000001", w.job("web/prod/shop", service), record.TaskState_TASK_STATE_RUNNING)
+	after := w.restoredState()
+	require.EqualValues(t, record.Version, after.Cluster().RecordVersion)
+	require.EqualValues(t, 16, get[record.Task](t, after, record.TaskKey("abcd-000001")).Memory)
+	require.Zero(t, w.Cluster().RecordVersion, "the backup is unchanged")
+}
 
 func TestBegin_AvoidsIDsOfLostIncarnation(t *testing.T) {
 	t.Parallel()

@@ -2,6 +2,7 @@ package contents
 
 import (
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,7 +12,7 @@ import (
 
 // Migrated returns a copy of the state with the records of record.Version, as its next leader would store them.
 func (s *State) Migrated() (*State, error) {
-	changes, err := migrate.State(s.Cluster(), s.Decoded())
+	changes, err := migrate.State(s.Cluster(), s.Decoded(), time.Now().UnixMilli())
 	if err != nil {
 		return nil, err
 	}
