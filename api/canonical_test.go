@@ -98,7 +98,7 @@ func TestDefaults(t *testing.T) {
 	got, err := filled.Canonical()
 	require.NoError(t, err)
 	require.JSONEq(t, `{"job":"web/devel/hello","kind":"service","command":"./hello --port $PORT_HTTP",
-		"artifacts":[{"uri":"file:///srv/hello.pex","name":"hello.pex","unpack":false,"executable":true}],
+		"artifacts":[{"uri":"file:///srv/hello.pex","name":"hello.pex","unpack":false,"executable":true,"copy":true}],
 		"resources":{"cpus":0.1,"memory":"64MiB"},"ports":["http"],"instances":1,
 		"health":{"http":{"port":"http","path":"/healthz","scheme":"http"},"interval":"5s","timeout":"5s","startup":"1m","failures":3},
 		"ready":{"successes":1,"after":"0s"},"restart":{"min":"1s","max":"5m","reset":"5m"},"stop":{"grace":"10s"},

@@ -60,7 +60,7 @@ func TestDiff(t *testing.T) {
 			[]string{`artifacts[1] null -> {"executable":true,"name":"x","unpack":false,"uri":"file:///x"}`}},
 		{"one artifact less", `"artifacts":[{"uri":"http://a/one","sha256":"` + zeros + `"}],`, `"artifacts":[],`,
 			[]string{
-				`artifacts [{"executable":true,"name":"one","sha256":"` + zeros +
+				`artifacts [{"copy":true,"executable":true,"name":"one","sha256":"` + zeros +
 					`","unpack":false,"uri":"http://a/one"}] -> null`,
 			}},
 		{"a list of names is one value", `["http"]`, `["http","admin"]`,
