@@ -66,8 +66,7 @@ var patterns = map[string]string{
 	"secrets.*.mode":     `^0?[0-7]{3}$`,
 }
 
-// morePatterns has further patterns for strings and keys. They are alternatives, because package compat cannot tell
-// that a changed pattern accepts more.
+// morePatterns has further patterns for strings and keys. They are alternatives to the others.
 var morePatterns = map[string]string{
 	"env": `^[A-Za-z_][A-Za-z0-9_.-]{0,254}$`,
 	// In an image, an ID or with a group.

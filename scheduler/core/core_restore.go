@@ -190,7 +190,7 @@ func (b *restoreWriter) endTask(t *record.Task, message string) {
 	ended := t.Copy()
 	ended.State, ended.Message, ended.Reason = taskKilled, message, ""
 	ended.StateAt, ended.EndedAt, ended.Withdrawn = at, at, true
-	ended.StopAt, ended.StopReason = at, message
+	ended.StopAt, ended.StopReason = at, record.Optional(message)
 	ended.Timeline = appendMoments(slices.Clip(t.Timeline),
 		&record.Timeline{Moments: []*record.Moment{{At: at, State: taskKilled, Message: message}}})
 	b.put(record.TaskKey(t.Id), ended)

@@ -121,8 +121,8 @@ func (w *world) printTasks() {
 		if t.Host != "" {
 			line += " on " + t.Host
 		}
-		if t.StopReason != "" {
-			line += ", stopping: " + t.StopReason
+		if t.GetStopReason() != "" {
+			line += ", stopping: " + t.GetStopReason()
 		}
 		lines = append(lines, line)
 	}

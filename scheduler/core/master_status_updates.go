@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unique"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -156,13 +155,9 @@ func (m *master) recordUpdate(t *task, u *Update) {
 // recordExecutor stores the version that a task's executor has reported.
 func recordExecutor(rec *record.Task, reported api.ExecutorVersion) {
 	const maxVersionBytes = 100
-	isNews := reported.Protocol != 0 && rec.ExecutorProtocol == 0
-	if !isNews {
-		return
-	}
-	rec.ExecutorProtocol = uint32(reported.Protocol)
-	if len(reported.Version) <= maxVersionBytes {
-		rec.ExecutorVersion = record.Optional(unique.Make(validText(reported.Version)).Value())
+	if reported.Protocol != 0 && rec.ExecutorVersion == nil {
+		reported.Version = validText(reported.Version[:min(len(reported.Version), maxVersionBytes)])
+		rec.SetExecutorRelease(reported)
 	}
 }
 

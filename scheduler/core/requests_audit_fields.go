@@ -26,7 +26,7 @@ type auditField struct {
 
 func taskFields(rec *record.Task) []auditField {
 	return []auditField{
-		{"state", record.StateName(rec.State)}, {"stop_reason", truncateAudit(rec.StopReason)},
+		{"state", record.StateName(rec.State)}, {"stop_reason", truncateAudit(rec.GetStopReason())},
 		{"replace", rec.Replace}, {"not_before", formatTime(rec.NotBefore)},
 	}
 }

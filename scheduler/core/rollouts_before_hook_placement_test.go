@@ -80,10 +80,10 @@ func TestBefore_OutlastsADrainUntilItsDeadline(t *testing.T) {
 			running := c.migrationOf(database)
 			drain(c)
 			c.pass(deadline - minute)
-			require.Empty(t, running.rec.StopReason)
+			require.Empty(t, running.rec.GetStopReason())
 			c.pass(2 * minute)
-			require.Contains(t, running.rec.StopReason, "the deadline has passed")
-			require.Contains(t, c.core.jobByKey[database].latest().rec.Reason, running.rec.StopReason)
+			require.Contains(t, running.rec.GetStopReason(), "the deadline has passed")
+			require.Contains(t, c.core.jobByKey[database].latest().rec.Reason, running.rec.GetStopReason())
 		})
 	}
 }

@@ -129,7 +129,7 @@ func (t *task) mayHaveStarted() bool { return t.rec.Started || t.mayHaveRun }
 func failureReason(rec *record.Run, t *task) string {
 	message := t.rec.Message
 	if t.wasInterrupted() {
-		message = strings.TrimSuffix("its command "+halfDone+": "+cmp.Or(t.rec.StopReason, message), ": ")
+		message = strings.TrimSuffix("its command "+halfDone+": "+cmp.Or(t.rec.GetStopReason(), message), ": ")
 	}
 	if rec.Failures == 1 {
 		return message

@@ -100,7 +100,7 @@ func (ts *tasks) stop(t *task, reason string) {
 		ts.timers.add(timer{at: ts.now + 1, kind: timerUnreachable, task: t})
 	}
 	rec := ts.editTask(t)
-	rec.StopAt, rec.StopReason = ts.now, reason
+	rec.StopAt, rec.StopReason = ts.now, record.Optional(reason)
 	rec.Replace, rec.ReplaceWait = false, nil
 	if t.run == nil {
 		ts.recordInstanceStop(t)
@@ -142,7 +142,7 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	}
 	switch {
 	case message == "" && t.stopping():
-		message = rec.StopReason
+		message = rec.GetStopReason()
 	case message == "" && state == taskKilled:
 		message = "killed, but not by Perigee"
 	}

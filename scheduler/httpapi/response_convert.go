@@ -148,7 +148,7 @@ func (s *handlerDeps) apiTask(ctx context.Context, v *engine.View, r *record.Tas
 		t.Healthy = &healthy
 	}
 	if r.StopAt > 0 {
-		t.Stopping = r.StopReason
+		t.Stopping = r.GetStopReason()
 	}
 	if status, isKnown := r.ExitStatus(); isKnown {
 		t.ExitCode = new(int(status))

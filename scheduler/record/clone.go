@@ -35,7 +35,7 @@ func (t *Task) Copy() *Task {
 		Exited: t.Exited, Outcome: t.Outcome, PeakMemory: t.PeakMemory, SharedMemory: t.SharedMemory,
 		UnreadyAt: t.UnreadyAt, Restarts: t.Restarts,
 		Fault: t.Fault, Retry: t.Retry,
-		ExecutorVersion: t.ExecutorVersion, ExecutorProtocol: t.ExecutorProtocol,
+		ExecutorVersion: t.ExecutorVersion,
 	}
 	c.unknownFields = t.unknownFields
 	return c

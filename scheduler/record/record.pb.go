@@ -4924,42 +4924,41 @@ type Task struct {
 	ReadyAt    int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
 	EndedAt    int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
 	// When its instance last stopped serving, or began to crash-loop. A replacement inherits it; see UnreadySince.
-	UnreadyAt        int64   `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
-	Restarts         uint32  `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
-	QuickFailures    uint32  `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
-	ExitCode         int32   `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
-	Successes        uint32  `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
-	Priority         int32   `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
-	Fault            Fault   `protobuf:"varint,113,opt,name=fault,proto3,enum=perigee.record.v1.Fault" json:"fault,omitempty"`
-	Exited           bool    `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                          // exit_code is valid even if it is 0; see ExitStatus
-	Healthy          bool    `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                         // its checks allow it to serve: Mesos's healthy field, as last reported
-	HasHealth        bool    `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`                   // a health report was received
-	Ready            bool    `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                             // serves: has passed its readiness criteria since it started
-	Withdrawn        bool    `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                     // removed from the job's endpoints before a KILL
-	Started          bool    `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                         // our executor has reported something
-	Infrastructure   bool    `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`           // ended by the cluster, so the failure does not count
-	Replace          bool    `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                         // to be replaced by a similar task that starts before this one stops
-	MustRestart      bool    `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`               // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	OnlyTask         bool    `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                    // created during a deploy or rollback as the only task of its instance
-	Overlapped       bool    `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`                  // it is stopping, and another task of its instance has overlapped with it
-	Unchecked        bool    `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                     // an earlier version started it while the job ignored health checks, so it has none
-	AnswersPings     bool    `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`            // its executor has said so in a report
-	SkipHealthUntil  int64   `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"`     // of the api.HealthSkip that its executor has
-	Moves            bool    `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                             // replace is for rebalancing its service, and requires capacity for both tasks
-	Proven           bool    `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                           // can serve, but is ready only after being announced or confirmed by the load balancer
-	Docker           bool    `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                           // launched with the Docker containerizer
-	ServesExec       bool    `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`                 // its executor runs the commands of `perigee exec`; without this, only one in Docker does
-	ChecksReadiness  bool    `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`       // launched with a readiness check
-	Cached           bool    `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                           // none of its artifacts had to be downloaded
-	AgentLimited     bool    `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`             // artifact_reason lies with the agent, and not with the task
-	SlowPex          bool    `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                       // a PEX file among its artifacts runs pex's bootstrap code at each start
-	Sized            bool    `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                             // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
-	TokensOverdue    bool    `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`          // its executor has stopped renewing its identity tokens
-	FollowsLoss      bool    `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`              // the last attempt was ended by the cluster
-	RepeatsTurn      bool    `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`              // the last attempt began to run after its deploy's last progress
-	ExecutorVersion  *string `protobuf:"bytes,220,opt,name=executor_version,proto3,oneof" json:"executor_version,omitempty"` // of api.ExecutorVersion; see ExecutorRelease
-	ExecutorProtocol uint32  `protobuf:"varint,221,opt,name=executor_protocol,proto3" json:"executor_protocol,omitempty"`    // likewise
-	TrustDigest      uint32  `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`             // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
+	UnreadyAt       int64   `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
+	Restarts        uint32  `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
+	QuickFailures   uint32  `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
+	ExitCode        int32   `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
+	Successes       uint32  `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
+	Priority        int32   `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
+	Fault           Fault   `protobuf:"varint,113,opt,name=fault,proto3,enum=perigee.record.v1.Fault" json:"fault,omitempty"`
+	Exited          bool    `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                          // exit_code is valid even if it is 0; see ExitStatus
+	Healthy         bool    `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                         // its checks allow it to serve: Mesos's healthy field, as last reported
+	HasHealth       bool    `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`                   // a health report was received
+	Ready           bool    `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                             // serves: has passed its readiness criteria since it started
+	Withdrawn       bool    `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                     // removed from the job's endpoints before a KILL
+	Started         bool    `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                         // our executor has reported something
+	Infrastructure  bool    `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`           // ended by the cluster, so the failure does not count
+	Replace         bool    `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                         // to be replaced by a similar task that starts before this one stops
+	MustRestart     bool    `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`               // replace is not only for a drain or rebalance, so the end of one does not cancel it
+	OnlyTask        bool    `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                    // created during a deploy or rollback as the only task of its instance
+	Overlapped      bool    `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`                  // it is stopping, and another task of its instance has overlapped with it
+	Unchecked       bool    `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                     // an earlier version started it while the job ignored health checks, so it has none
+	AnswersPings    bool    `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`            // its executor has said so in a report
+	SkipHealthUntil int64   `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"`     // of the api.HealthSkip that its executor has
+	Moves           bool    `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                             // replace is for rebalancing its service, and requires capacity for both tasks
+	Proven          bool    `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                           // can serve, but is ready only after being announced or confirmed by the load balancer
+	Docker          bool    `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                           // launched with the Docker containerizer
+	ServesExec      bool    `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`                 // its executor runs the commands of `perigee exec`; without this, only one in Docker does
+	ChecksReadiness bool    `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`       // launched with a readiness check
+	Cached          bool    `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                           // none of its artifacts had to be downloaded
+	AgentLimited    bool    `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`             // artifact_reason lies with the agent, and not with the task
+	SlowPex         bool    `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                       // a PEX file among its artifacts runs pex's bootstrap code at each start
+	Sized           bool    `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                             // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
+	TokensOverdue   bool    `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`          // its executor has stopped renewing its identity tokens
+	FollowsLoss     bool    `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`              // the last attempt was ended by the cluster
+	RepeatsTurn     bool    `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`              // the last attempt began to run after its deploy's last progress
+	TrustDigest     uint32  `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`             // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
+	ExecutorVersion *string `protobuf:"bytes,220,opt,name=executor_version,proto3,oneof" json:"executor_version,omitempty"` // "PROTOCOL VERSION"; see ExecutorRelease. A message would cost an allocation
 	// Its PERIGEE_API, if it has identity.api. If an earlier version has launched it: each value that this may have.
 	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
 	LostApiUrl    *string  `protobuf:"bytes,131,opt,name=lost_api_url,proto3,oneof" json:"lost_api_url,omitempty"` // one of api_urls that no longer belongs to the cluster
@@ -4968,7 +4967,7 @@ type Task struct {
 	CheckFailures uint32   `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`   // consecutive failed health checks, as last reported; only valid with check
 	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`   // the same for ready_check
 	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                 // when the decision to stop it was made; 0 while it should run
-	StopReason    string   `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
+	StopReason    *string  `protobuf:"bytes,24,opt,name=stop_reason,proto3,oneof" json:"stop_reason,omitempty"`
 	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
 	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
 	Reason        string   `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
@@ -5402,25 +5401,18 @@ func (x *Task) GetRepeatsTurn() bool {
 	return false
 }
 
-func (x *Task) GetExecutorVersion() string {
-	if x != nil && x.ExecutorVersion != nil {
-		return *x.ExecutorVersion
-	}
-	return ""
-}
-
-func (x *Task) GetExecutorProtocol() uint32 {
-	if x != nil {
-		return x.ExecutorProtocol
-	}
-	return 0
-}
-
 func (x *Task) GetTrustDigest() uint32 {
 	if x != nil {
 		return x.TrustDigest
 	}
 	return 0
+}
+
+func (x *Task) GetExecutorVersion() string {
+	if x != nil && x.ExecutorVersion != nil {
+		return *x.ExecutorVersion
+	}
+	return ""
 }
 
 func (x *Task) GetApiUrls() []string {
@@ -5473,8 +5465,8 @@ func (x *Task) GetStopAt() int64 {
 }
 
 func (x *Task) GetStopReason() string {
-	if x != nil {
-		return x.StopReason
+	if x != nil && x.StopReason != nil {
+		return *x.StopReason
 	}
 	return ""
 }
@@ -6968,7 +6960,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xfb\x1a\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xe1\x1a\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -7033,18 +7025,17 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05sized\x18L \x01(\bR\x05sized\x12&\n" +
 	"\x0etokens_overdue\x18x \x01(\bR\x0etokens_overdue\x12#\n" +
 	"\ffollows_loss\x18\xb5\x01 \x01(\bR\ffollows_loss\x12#\n" +
-	"\frepeats_turn\x18\xb6\x01 \x01(\bR\frepeats_turn\x120\n" +
-	"\x10executor_version\x18\xdc\x01 \x01(\tH\x00R\x10executor_version\x88\x01\x01\x12-\n" +
-	"\x11executor_protocol\x18\xdd\x01 \x01(\rR\x11executor_protocol\x12\"\n" +
-	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x1b\n" +
+	"\frepeats_turn\x18\xb6\x01 \x01(\bR\frepeats_turn\x12\"\n" +
+	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x120\n" +
+	"\x10executor_version\x18\xdc\x01 \x01(\tH\x00R\x10executor_version\x88\x01\x01\x12\x1b\n" +
 	"\bapi_urls\x18\x82\x01 \x03(\tR\bapi_urls\x12(\n" +
 	"\flost_api_url\x18\x83\x01 \x01(\tH\x01R\flost_api_url\x88\x01\x01\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12%\n" +
 	"\vready_check\x18F \x01(\tH\x02R\vready_check\x88\x01\x01\x12&\n" +
 	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +
 	"\x0eready_failures\x18H \x01(\rR\x0eready_failures\x12\x18\n" +
-	"\astop_at\x18\x17 \x01(\x03R\astop_at\x12 \n" +
-	"\vstop_reason\x18\x18 \x01(\tR\vstop_reason\x12\x18\n" +
+	"\astop_at\x18\x17 \x01(\x03R\astop_at\x12%\n" +
+	"\vstop_reason\x18\x18 \x01(\tH\x03R\vstop_reason\x88\x01\x01\x12\x18\n" +
 	"\akill_at\x18\x1a \x01(\x03R\akill_at\x12\x18\n" +
 	"\amessage\x18\x1c \x01(\tR\amessage\x12\x16\n" +
 	"\x06reason\x18\x1d \x01(\tR\x06reason\x12 \n" +
@@ -7053,7 +7044,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fsandbox_root\x18+ \x01(\tR\fsandbox_root\x12\x1a\n" +
 	"\btimeline\x18# \x01(\fR\btimeline\x12\x14\n" +
 	"\x05group\x18& \x01(\tR\x05group\x12\x19\n" +
-	"\x05avoid\x18( \x01(\tH\x03R\x05avoid\x88\x01\x01\x12C\n" +
+	"\x05avoid\x18( \x01(\tH\x04R\x05avoid\x88\x01\x01\x12C\n" +
 	"\tplaced_on\x18) \x03(\v2%.perigee.record.v1.Task.PlacedOnEntryR\tplaced_on\x12\x12\n" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
 	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
@@ -7064,17 +7055,17 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12!\n" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
 	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
-	"\x04home\x180 \x01(\tH\x04R\x04home\x88\x01\x01\x12\x10\n" +
+	"\x04home\x180 \x01(\tH\x05R\x04home\x88\x01\x01\x12\x10\n" +
 	"\x03pin\x18A \x01(\tR\x03pin\x12#\n" +
 	"\n" +
-	"held_agent\x18C \x01(\tH\x05R\n" +
+	"held_agent\x18C \x01(\tH\x06R\n" +
 	"held_agent\x88\x01\x01\x12'\n" +
-	"\freplace_wait\x18X \x01(\tH\x06R\freplace_wait\x88\x01\x01\x12\x18\n" +
+	"\freplace_wait\x18X \x01(\tH\aR\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
 	"no_outputs\x12!\n" +
-	"\tprocesses\x183 \x01(\tH\aR\tprocesses\x88\x01\x01\x123\n" +
+	"\tprocesses\x183 \x01(\tH\bR\tprocesses\x88\x01\x01\x123\n" +
 	"\x05waits\x18\xa2\x01 \x01(\v2\x1c.perigee.record.v1.TaskWaitsR\x05waits\x123\n" +
 	"\aoutcome\x18o \x01(\v2\x19.perigee.record.v1.MomentR\aoutcome\x12E\n" +
 	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
@@ -7083,14 +7074,15 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ffetch_millis\x18R \x01(\rR\ffetch_millis\x12\"\n" +
 	"\fsetup_millis\x18S \x01(\rR\fsetup_millis\x12K\n" +
 	"\x0fartifact_method\x18T \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12-\n" +
-	"\x0fartifact_reason\x18U \x01(\tH\bR\x0fartifact_reason\x88\x01\x01\x12.\n" +
+	"\x0fartifact_reason\x18U \x01(\tH\tR\x0fartifact_reason\x88\x01\x01\x12.\n" +
 	"\x05retry\x18p \x01(\v2\x18.perigee.record.v1.RetryR\x05retry\x1a;\n" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x13\n" +
 	"\x11_executor_versionB\x0f\n" +
 	"\r_lost_api_urlB\x0e\n" +
-	"\f_ready_checkB\b\n" +
+	"\f_ready_checkB\x0e\n" +
+	"\f_stop_reasonB\b\n" +
 	"\x06_avoidB\a\n" +
 	"\x05_homeB\r\n" +
 	"\v_held_agentB\x0f\n" +

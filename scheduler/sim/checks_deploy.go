@@ -305,7 +305,7 @@ func (c *checks) checkUnavailable() {
 	stoppedAt := map[string]int64{}
 	for _, t := range c.tasks.replaced {
 		if wasServing(t) && c.wasStopped(t, stopForDeploy) && !c.isRecovered(slotOf(t)) {
-			dc.down[slotOf(t)] = downtime{t.StopAt, t.Agent, fmt.Sprintf("%s was stopped: %s", t.Id, t.StopReason)}
+			dc.down[slotOf(t)] = downtime{t.StopAt, t.Agent, fmt.Sprintf("%s was stopped: %s", t.Id, t.GetStopReason())}
 			stoppedAt[t.Job] = t.StopAt
 		}
 	}

@@ -53,7 +53,7 @@ func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 	}
 	if served < keeps && !isDeployed && !target.PerAgent {
 		d.c.fail("no voluntary stop unless the job can spare the task: without %s, %d instances of %s serve, "+
-			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
+			"and %d should (%s)", t.Id, served, t.Job, keeps, t.GetStopReason())
 	}
 	if cause == stopForEviction {
 		if !target.PerAgent {
@@ -80,7 +80,7 @@ func (d *decision) checkReplaceable(t *record.Task, cause stopCause) {
 	}
 	if obstacle != "" {
 		d.c.fail("no voluntary stop without a possible replacement: %s of %s is stopped (%s), and the next task "+
-			"fits nowhere: %s", t.Id, t.Job, t.StopReason, obstacle)
+			"fits nowhere: %s", t.Id, t.Job, t.GetStopReason(), obstacle)
 	}
 }
 

@@ -147,7 +147,7 @@ func (j *journal) traceState() {
 		case *record.Task:
 			j.w.trace("%s: %s deploy %d instance %d run %q on %s: %s, ready %v, stop %v %s",
 				key, m.Job, m.Deploy, m.Instance, m.Run, m.Host,
-				describe(m), m.Ready, m.StopAt != 0, m.StopReason)
+				describe(m), m.Ready, m.StopAt != 0, m.GetStopReason())
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (b *mutantState) stopEarly(s *schedulerProcess, replacement *record.Task, r
 		}
 		t = t.Copy()
 		t.StopAt, t.KillAt, t.Ready = s.coreAt, s.coreAt, false
-		t.StopReason = fmt.Sprintf("replaced by deploy %d", replacement.Deploy)
+		t.StopReason = record.Optional(fmt.Sprintf("replaced by deploy %d", replacement.Deploy))
 		r.Writes = append(r.Writes, core.Write{Key: record.TaskKey(t.Id), Record: t})
 	}
 }

@@ -55,7 +55,7 @@ func (d *decision) checkSystemsWork(t *record.Task) {
 		p := core.Preflight{DeployOf: core.DeployOf{Job: t.Job, Number: j.Deploy}, System: preflight.System(system)}
 		if isNeeded && !d.working[p] {
 			d.c.fail("no voluntary stop during an outage: %s is stopped (%s), and system %d is not known to work",
-				t.Id, t.StopReason, system)
+				t.Id, t.GetStopReason(), system)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (d *decision) checkUnreadyStop(t *record.Task, j *record.Job) {
 	served, keeps := d.servedInstances(j), d.layout().targetOf(j).Keeps(int(j.Instances))
 	if served < keeps && d.isUnprompted(t) {
 		d.c.fail("an unready task stops no sooner than a ready one: without %s, %d instances of %s serve, "+
-			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
+			"and %d should (%s)", t.Id, served, t.Job, keeps, t.GetStopReason())
 	}
 	if cause := d.voluntaryCauseOf(t); d.isOnlyTask(t) && cause != stopForEviction {
 		d.checkReplaceable(t, cause)

@@ -29,7 +29,7 @@ func (i Instance) Diagnose(now int64) api.Diagnosis {
 	case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
 		return OfUnreachable(t)
 	case t.StopAt != 0:
-		return api.Diagnosis{Cause: Detailed("A task is still stopping", t.StopReason),
+		return api.Diagnosis{Cause: Detailed("A task is still stopping", t.GetStopReason()),
 			NextStep: "Wait for it, or cut its grace period short.", Command: killPrefix + t.Id + " --grace 0s"}
 	case t.QuickFailures > 0 && now-t.LaunchedAt < restartPeriod && lastFailure.Cause != "":
 		return lastFailure

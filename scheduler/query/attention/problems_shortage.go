@@ -105,7 +105,7 @@ func (s shortage) describe(v *engine.View, r *record.Job) string {
 		detail = pending[0].Summary
 	}
 	if t.StopAt != 0 {
-		detail = fmt.Sprintf("%s; `perigee kill %s --grace 0s` cuts that short", t.StopReason, t.Id)
+		detail = fmt.Sprintf("%s; `perigee kill %s --grace 0s` cuts that short", t.GetStopReason(), t.Id)
 	}
 	return Message(fmt.Sprintf("instance %d is %s", s.instance, InstanceStatus(v, r, t)), detail)
 }

@@ -43,6 +43,7 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], n
 		s.beginMissingRollout(j)
 		s.recordOrigins(j)
 		s.sizeTasks(j)
+		s.markRetiredExecutors(j)
 		s.completeRuns(j)
 	}
 	for _, g := range s.groups {

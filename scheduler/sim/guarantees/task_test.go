@@ -51,7 +51,7 @@ func (t *task) isMarked() bool {
 
 // isStoppedFor reports whether the task's timeline names a deploy as the reason for its stop.
 func (t *task) isStoppedFor(d *deploy) bool {
-	return t.isStopping() && strings.HasPrefix(t.StopReason, fmt.Sprint("replaced by deploy ", d.Number))
+	return t.isStopping() && strings.HasPrefix(t.GetStopReason(), fmt.Sprint("replaced by deploy ", d.Number))
 }
 
 func (t *task) isJustPreempted() bool {
@@ -75,7 +75,7 @@ func (t *task) String() string {
 	s := fmt.Sprintf("instance %d v%d %s %s %s", t.Instance, t.version, t.Id, t.Host, record.StateName(t.State))
 	switch {
 	case t.isStopping():
-		return s + ", stopped: " + t.StopReason
+		return s + ", stopped: " + t.GetStopReason()
 	case t.Host == "" && t.NotBefore != 0:
 		return fmt.Sprintf("%s, backs off until %.1fs", s, time.UnixMilli(t.NotBefore).Sub(epoch).Seconds())
 	case t.serves:

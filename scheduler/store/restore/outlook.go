@@ -201,7 +201,8 @@ func (f *forecast) compareTasks() {
 		switch {
 		case ok && stopped[t.Id]:
 			cur := f.after[record.TaskKey(t.Id)].(*record.Task)
-			f.out.Stopped = append(f.out.Stopped, Task{ID: t.Id, Name: t.Name(), Host: t.Host, Note: cur.StopReason})
+			f.out.Stopped = append(f.out.Stopped,
+				Task{ID: t.Id, Name: t.Name(), Host: t.Host, Note: cur.GetStopReason()})
 		case ok:
 			f.out.Kept++
 		default:
