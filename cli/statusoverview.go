@@ -53,10 +53,12 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	if err := c.Ready(ctx); err != nil {
 		status.NotReady = err.Error()
 	}
-	if status.Held, err = c.HeldWork(ctx); err != nil {
+	status.Held, err = c.HeldWork(ctx)
+	if err != nil {
 		return err
 	}
-	if status.Quarantines, err = c.Quarantines(ctx); err != nil {
+	status.Quarantines, err = c.Quarantines(ctx)
+	if err != nil {
 		return err
 	}
 	summary, err := c.Summary(ctx, "")

@@ -114,7 +114,7 @@ func checkImport(from, to string) error {
 	case !hasRule && within(from, "scheduler") && !within(from, "scheduler/daemon", "scheduler/sim"):
 		return errors.New("a new directory of the scheduler needs an entry in mayImport")
 	case within(from, "scheduler/core", "scheduler/record") && within(to, "internal") &&
-		!within(to, "internal/english", "internal/ping", "internal/s3uri"):
+		!within(to, "internal/cut", "internal/english", "internal/ping", "internal/s3uri"):
 		return errors.New("core may import only pure packages")
 	case within(path.Dir(from), "scheduler/core") && within(to, "scheduler/core") &&
 		!slices.Contains(withinCore[from], to):

@@ -35,7 +35,7 @@ class OpenAPITest(unittest.TestCase):
 
     def check_operation(self, operation):
         described = self.document["paths"][operation.path][operation.method.lower()]
-        parameters = [self.resolve(p) for p in described["parameters"]]
+        parameters = [self.resolve(p) for p in described.get("parameters", [])]
         used = {("query", name) for name in operation.query}
         used |= {("path", name) for name in re.findall(r"{(\w+)}", operation.path)}
         if operation.is_write:
