@@ -157,7 +157,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 	for missed := 0; missed == 0; missed = plan.Outlook.Crons[0].Missed { // until an instant counts as missed
 		require.NoError(t, ctx.Err())
 		plan = outlook{}
-		require.NoError(t, json.Unmarshal([]byte(w.Must(append(restore, "--replace", "--dry-run")...)), &plan))
+		require.NoError(t, json.Unmarshal([]byte(w.Must(append(restore, "--replace", "--plan")...)), &plan))
 	}
 	require.False(t, plan.Done)
 	var strays, missing, killed, adopted, gone []string

@@ -94,11 +94,11 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	require.Contains(t, w.Must("workflow", "rerun", job, "--from", "2020-01-01", "--plan"), failed)
 	require.Contains(t, w.Must("workflow", "rerun", job, "--since", "30d", "--plan"), "No run of")
 	require.Regexp(t, `SKIPS\n`+failed+` +2020-01-01 00:00 UTC +\S+ +check +list count +-\n$`,
-		w.Must("workflow", "rerun", job, "--since", "2020-01-01"))
+		w.Must("workflow", "rerun", job, "--from", "2020-01-01"))
 	w.Await(job, "the new run succeeds", func() bool {
 		return strings.Contains(w.Must("workflow", "show", job), "state       succeeded")
 	})
-	require.Contains(t, w.Must("workflow", "rerun", job, "--since", "2020-01-01"), "No run of")
+	require.Contains(t, w.Must("workflow", "rerun", job, "--from", "2020-01-01"), "No run of")
 
 	require.Regexp(t, `(?s)Started 2 runs.*succeeded.*succeeded`,
 		w.Must("workflow", "backfill", job, "--from", "2023-01-01", "--to", "2025-01-01", "--wait"))

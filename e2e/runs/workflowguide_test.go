@@ -35,7 +35,7 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 		"upstream_failed": "publish"}, tasksByState(r))
 	require.Regexp(t, `^transform\[apac\] failed: `, r.Reason)
 	require.Contains(t, w.Must("workflow", "show", run), "2026-01-05 02:30 to 2026-01-06 02:30 Europe/Berlin")
-	require.Contains(t, w.Must("status", sales), "failed (2026-01-05): transform[apac] failed")
+	require.Contains(t, w.Must("status", sales), "In task `transform`, the command exited with status 1")
 	require.Regexp(t, `NOTE\n2 +apac +failed`, w.Must("workflow", "items", run, "transform"))
 	require.Contains(t, w.Must("logs", "--stderr", run+"/transform"), "no exchange rate for 2026-01-05\n")
 	require.Contains(t, w.Must("logs", "--stderr", sales+"--transform"), "no exchange rate for ")

@@ -32,7 +32,7 @@ func TestPure(t *testing.T) {
 	all := sources(t)
 	pure := []string{
 		"scheduler/core", "scheduler/record", "scheduler/query/plan", "scheduler/query/capacity", "devcluster/model",
-		"internal/english",
+		"internal/cut", "internal/english",
 	}
 	require.Subset(t, slices.Collect(maps.Keys(all)), pure)
 	for dir, s := range all {
