@@ -118,7 +118,7 @@ func TestHardenedCluster(t *testing.T) {
 				[]byte(
 					w.Must(
 						append([]string{"state", "restore", backup, "--config", os.DevNull, "--mesos-master", c.Master,
-							"--journal", "file://" + t.TempDir(), "--dry-run", "-o", "json"}, flags...)...)), &plan))
+							"--journal", "file://" + t.TempDir(), "--plan", "-o", "json"}, flags...)...)), &plan))
 		require.Positive(t, plan.Outlook.Kept, "tasks that Mesos shows")
 	})
 	require.NotContains(t, s.Stderr.String(), "rejects")
