@@ -74,7 +74,7 @@ and stops no tasks, --tasks stops the tasks.` + bulkHelp,
 	return c
 }
 
-// confirmStop asks before all instances of a production service stop. Released scripts pass no --yes, so it asks only
+// confirmStop asks before all instances of a production service stop. Scripts need no --yes: it asks only
 // on a terminal.
 func (a *app) confirmStop(ctx context.Context, c *client.Client, j *api.Job, yes bool) (client.WriteOptions, error) {
 	stopsProduction := j.Kind == api.KindService && j.Production && !j.Paused

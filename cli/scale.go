@@ -89,7 +89,7 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 	return c
 }
 
-// confirmScaleToZero asks before all instances of a production job stop. Released scripts pass no --yes, so it asks
+// confirmScaleToZero asks before all instances of a production job stop. Scripts need no --yes: it asks
 // only on a terminal.
 func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name string) (client.WriteOptions, error) {
 	if !a.canAsk() {
