@@ -13,14 +13,6 @@ const WorkdirImage = "image"
 
 const maxArgs = 1000
 
-// Argv returns the program and its arguments, or nil for a shell command.
-func (c *CommandCheck) Argv() []string {
-	if c.Args == nil {
-		return nil
-	}
-	return *c.Args
-}
-
 // processSpec has the fields that the main process, sidecars and hooks have in common.
 type processSpec struct {
 	at               string // prefix of the fields: "", or such as "sidecars[0]."
@@ -63,11 +55,11 @@ func (s *Spec) visitArguments(visit func(at, word string)) {
 		visitList(c.at+"entrypoint", c.entrypoint)
 		visitList(c.at+"args", c.args)
 		if c.health != nil && c.health.Command != nil {
-			visitList(c.at+"health.command.args", c.health.Command.Argv())
+			visitList(c.at+"health.command.args", c.health.Command.Args)
 		}
 	}
 	if s.Ready != nil && s.Ready.Command != nil {
-		visitList("ready.command.args", s.Ready.Command.Argv())
+		visitList("ready.command.args", s.Ready.Command.Args)
 	}
 }
 

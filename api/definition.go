@@ -187,9 +187,8 @@ type Report struct {
 	Sandbox string `json:"sandbox,omitempty"`
 	// Program is where the agent caches the executor, so that the next one starts without a download.
 	Program string `json:"program,omitempty"`
-	// Processes has the states of all sidecars and hooks, if any has changed since the last report. It is a pointer
-	// so that reports can be compared.
-	Processes *[]Process `json:"processes,omitempty"`
+	// Processes has the states of all sidecars and hooks, if any has changed since the last report.
+	Processes []Process `json:"processes,omitempty"`
 	// Expires is the reason why the task should be replaced by a new task of its instance, or "" if it need not be.
 	Expires string `json:"expires,omitempty"`
 	// SecretsProblem is why an expiring variable cannot be read again. Expires waits for that.
@@ -199,8 +198,8 @@ type Report struct {
 	LostVolume string `json:"lost_volume,omitempty"`
 	// MachineFault is set at the end of a task that a full or broken disk has failed before any of its processes started.
 	MachineFault bool `json:"machine_fault,omitempty"`
-	// Volumes has new measurements of persistent volumes, by ID. It is a pointer so that reports can be compared.
-	Volumes *map[string]VolumeSpace `json:"volumes,omitempty"`
+	// Volumes has new measurements of persistent volumes, by ID.
+	Volumes map[string]VolumeSpace `json:"volumes,omitempty"`
 	// Lingers is set at the end of a run if the executor waits for another one.
 	Lingers bool `json:"lingers,omitempty"`
 	// KeepsLimit is set with Lingers if the executor cannot limit the memory of each task. The next task then has the

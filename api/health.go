@@ -94,7 +94,7 @@ func (p *problems) checkCommandProbe(at string, c *CommandCheck) {
 		return
 	}
 	p.forbid(c.Command != "", at+".command", "args has both the program and its arguments: leave out one of them")
-	p.checkArgv(at+".args", *c.Args)
+	p.checkArgv(at+".args", c.Args)
 }
 
 var headerName = lazyregexp.New(`^[A-Za-z0-9_.-]+$`)

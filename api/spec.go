@@ -294,7 +294,7 @@ type GRPCCheck struct {
 type CommandCheck struct {
 	Command string `json:"command" mask:"text"` // a line for /bin/sh
 	// In place of `command`, a program and its arguments, expanded like the job's `args`. They need no shell.
-	Args *[]string `json:"args,omitempty" mask:"text"` // a pointer, so that checks can be compared
+	Args []string `json:"args,omitempty" mask:"text"`
 }
 
 // Restart is the delay before a failed instance restarts, or a failed run is retried.

@@ -112,7 +112,7 @@ func (t *task) newChecker(o health.Options) (*health.Checker, error) {
 		field = "ready"
 	}
 	if c := o.Health.Command; c != nil {
-		if err := (invocation{line: c.Command, entrypoint: c.Argv()}).apply(&o.Command, nil); err != nil {
+		if err := (invocation{line: c.Command, entrypoint: c.Args}).apply(&o.Command, nil); err != nil {
 			return nil, fmt.Errorf("%s.command: %w", field, err)
 		}
 	}

@@ -49,10 +49,10 @@ func TestSidecar_ReportsAFailingCheck(t *testing.T) {
 	r.await("RUNNING")
 	server.status.Store(503)
 	s := r.awaitMatch("the failure", func(s status) bool {
-		return s.report.Processes != nil && (*s.report.Processes)[0].Check != ""
+		return s.report.Processes != nil && s.report.Processes[0].Check != ""
 	})
 	require.Regexp(t, "^sidecar proxy is running, but its health check fails.*503",
-		api.Task{State: "running", Processes: *s.report.Processes}.SidecarFailure())
+		api.Task{State: "running", Processes: s.report.Processes}.SidecarFailure())
 }
 
 // A process that waits for a hung disk outlasts SIGKILL. So does a traced one, until its tracer has waited for it.

@@ -120,7 +120,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 				changed[i].Message = t.secrets.Mask(changed[i].Message)
 				changed[i].Check = t.secrets.Mask(changed[i].Check)
 			}
-			r.Processes = &changed
+			r.Processes = changed
 		}
 	}
 	t.lastStatus, t.lastReport = s, r

@@ -35,7 +35,7 @@ func (r *run) states() string {
 	for _, s := range r.agent.received() {
 		if s.report.Processes != nil {
 			words = nil
-			for _, p := range *s.report.Processes {
+			for _, p := range s.report.Processes {
 				words = append(words, p.Name+" "+string(p.State))
 			}
 		}
@@ -238,7 +238,7 @@ func TestSidecars_ReportFailuresAndRecovery(t *testing.T) {
 	r.eventually("the recovery", func() bool {
 		for _, s := range r.agent.received() {
 			if s.report.Processes != nil {
-				last = (*s.report.Processes)[0]
+				last = s.report.Processes[0]
 			}
 		}
 		return last.Recovered

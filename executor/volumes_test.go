@@ -147,9 +147,9 @@ func TestVolume_IsMeasured(t *testing.T) {
 	r := startOn(t, dir, d)
 	running := r.awaitMatch("a measurement", func(s status) bool {
 		_, err := os.Stat(filepath.Join(dir, "data/pipe"))
-		return err == nil && s.report.Volumes != nil && (*s.report.Volumes)["v-1"].Used >= 1<<20
+		return err == nil && s.report.Volumes != nil && s.report.Volumes["v-1"].Used >= 1<<20
 	})
-	require.InDelta(t, 1<<20, (*running.report.Volumes)["v-1"].Used, 64<<10)
+	require.InDelta(t, 1<<20, running.report.Volumes["v-1"].Used, 64<<10)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "data/pipe"), []byte("\n"), 0))
 	last := (*r.await("FINISHED").report.Volumes)["v-1"]
 	require.InDelta(t, 0, last.Used, 64<<10)

@@ -77,7 +77,7 @@ func (t *task) reportVolumes(spaces volumeSpaces) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.lastReport.Phase == api.PhaseRun {
-		t.lastReport.Volumes = &spaces
+		t.lastReport.Volumes = spaces
 		t.sendLocked(t.lastStatus, t.lastReport)
 		t.lastReport.Volumes = nil
 	}

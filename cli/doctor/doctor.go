@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
@@ -91,7 +90,6 @@ var checks = []struct {
 	{"signatures", (*doctor).checkSignatureKeys},
 	{"git", (*doctor).checkRepositories},
 	{"users", (*doctor).checkUsers},
-	{"upgrade", (*doctor).checkCopies},
 	{"mail", (*doctor).checkMail},
 	{"firehose", (*doctor).checkFirehose},
 	{"announce", (*doctor).checkServerSets},
@@ -120,7 +118,6 @@ type doctor struct {
 	schedulerRunning bool                 // whether a scheduler runs here
 	token            string               // for that scheduler; may be empty
 	url              string               // of the API
-	specs            []*api.Spec          // of the jobs that checkUsers could read
 	members          []lease.Member       // live schedulers
 	records          *journalRecords      // see readJournal
 	reachedMasters   []mesos.Master       // masters that responded

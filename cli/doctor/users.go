@@ -28,7 +28,6 @@ func (d *doctor) checkUsers(ctx context.Context) []Finding {
 	var denied *api.Problem
 	switch policy := daemon.PolicyOf(d.Config); {
 	case err == nil:
-		d.specs = specs
 		return checkUserIsolation(&policy, specs)
 	case errors.As(err, &denied) && denied.Status < http.StatusInternalServerError:
 		return []Finding{

@@ -267,7 +267,7 @@ func (c *Checker) runCommand(ctx context.Context) Result {
 		err = errors.New(exit.String())
 	}
 	err = fmt.Errorf("%w%s", err, formatOutput(string(out)))
-	words := strings.Join(c.health.Command.Argv(), " ")
+	words := strings.Join(c.health.Command.Args, " ")
 	line := cmp.Or(c.health.Command.Command, strings.ReplaceAll(words, "$$", "$")) // as the program got them
 	return Result{Err: fmt.Errorf("command %q: %w", line, err)}
 }

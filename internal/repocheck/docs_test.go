@@ -156,7 +156,7 @@ func TestManual_AnswersCommonQuestions(t *testing.T) {
 		{"Who may scale a job?", "scale", "access.md", "roles", "`deployer`"},
 		{"How do I rotate a token?", "rotate", "access.md", "rotate-and-revoke-tokens", "perigee token"},
 		{"How do I renew certificates?", "certificates", "access.md", "rotate-certificates", "restart"},
-		{"How do I upgrade?", "upgrade", "operations.md", "upgrade", "one"},
+		{"How do I upgrade?", "upgrade", "upgrades.md", "upgrade", "one"},
 		{"How do I restore a backup?", "restore", "operations.md", "restore", "perigee state restore"},
 		{"Mesos has removed the framework: what now?", "framework was removed", "incidents.md",
 			"the-framework-was-removed", "--new-framework"},

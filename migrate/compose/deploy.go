@@ -202,7 +202,7 @@ func (s *service) setHealth() {
 		line := strings.Join(c.Test[1:], " ")
 		h.Command = &api.CommandCheck{Command: line}
 		if c.Test[0] == "CMD" {
-			h.Command = &api.CommandCheck{Args: new(migrate.LiteralArgs(c.Test[1:]...))}
+			h.Command = &api.CommandCheck{Args: migrate.LiteralArgs(c.Test[1:]...)}
 		}
 		s.texts = append(s.texts, text{"healthcheck.test", line})
 	}

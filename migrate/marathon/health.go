@@ -145,7 +145,7 @@ func (b *builder) podHealth(check value, image string) *api.Health {
 		line, args := programOf(command.get("argv").texts(), image)
 		h.Command = &api.CommandCheck{Command: line}
 		if args != nil {
-			h.Command.Args = &args
+			h.Command.Args = args
 		}
 	case name == "":
 		b.note(migrate.Missing, check, "is left out: the pod has no such endpoint; add `health`")

@@ -42,7 +42,7 @@ func TestDrain_ItsDeadlineLimitsHooks(t *testing.T) {
 			require.Equal(t, []ForceKill{{Task: task.Id, Agent: task.Agent, Grace: 10_000}}, forced)
 
 			fromExecutor(MesosFinished, api.Report{Phase: api.PhaseEnd, Exited: true,
-				Processes: &[]api.Process{{Name: "collect", State: api.ProcessFailed, Message: "killed"}}})
+				Processes: []api.Process{{Name: "collect", State: api.ProcessFailed, Message: "killed"}}})
 			c.run(1)
 			require.Equal(t, taskFinished, c.core.taskByID[task.Id].rec.State)
 			require.Zero(t, c.core.jobByKey[toy].live, "the command is not repeated")

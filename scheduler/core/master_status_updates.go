@@ -192,9 +192,8 @@ func (m *master) replaceExpiring(t *task, reason string) {
 
 // recordProcesses records the states of a task's sidecars and hooks.
 func (m *master) recordProcesses(t *task, r *api.Report) {
-	reported := *r.Processes
-	names, all := t.class.spec.ProcessNames(), make([]api.Process, 0, len(reported))
-	for _, p := range reported {
+	names, all := t.class.spec.ProcessNames(), make([]api.Process, 0, len(r.Processes))
+	for _, p := range r.Processes {
 		if slices.Contains(names, p.Name) {
 			p.Message, p.Check = redactedText(p.Message), redactedText(p.Check)
 			all = append(all, p)

@@ -37,7 +37,7 @@ func (w proxyWorld) report(task string, p api.Process) string {
 	w.out.Reset()
 	p.Name, p.Message = "proxy", "no certificate"
 	w.step(Update{Task: task, State: MesosRunning, Source: SourceExecutor,
-		Report: &api.Report{Phase: api.PhaseRun, Processes: &[]api.Process{p}}})
+		Report: &api.Report{Phase: api.PhaseRun, Processes: []api.Process{p}}})
 	return w.out.String()
 }
 

@@ -155,7 +155,7 @@ func TestDeploy_ALostAgentHoldsUpOnlyWhatNeedsIt(t *testing.T) {
 
 func (c *storageCluster) reportProxy(task string, p api.Process) {
 	p.Name, p.Message = "proxy", "no certificate"
-	report := &api.Report{Phase: api.PhaseRun, Processes: &[]api.Process{p}}
+	report := &api.Report{Phase: api.PhaseRun, Processes: []api.Process{p}}
 	c.play(Update{Task: task, State: MesosRunning, Source: SourceExecutor, Report: report})
 }
 

@@ -13,7 +13,7 @@ func TestProcesses_AreRecordedAsReported(t *testing.T) {
 	t.Parallel()
 	w, id := startedWithHook(t)
 	w.step(Update{Task: id, Agent: "a1", State: MesosRunning, Source: SourceExecutor, UUID: []byte("u2"),
-		Report: &api.Report{Phase: api.PhaseRun, Processes: &[]api.Process{
+		Report: &api.Report{Phase: api.PhaseRun, Processes: []api.Process{
 			{
 				Name:     "proxy",
 				State:    api.ProcessRestarting,

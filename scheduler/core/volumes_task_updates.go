@@ -60,7 +60,7 @@ func (s *state) recordSpace(v *volume, u *Update) {
 	if u.Source != SourceExecutor || u.Report == nil || u.Report.Volumes == nil {
 		return
 	}
-	if space, ok := (*u.Report.Volumes)[v.rec.Id]; ok {
+	if space, ok := u.Report.Volumes[v.rec.Id]; ok {
 		rec := s.annotateVolume(v)
 		rec.MeasuredAt, rec.UsedBytes, rec.FreeBytes = s.wall(), max(space.Used, 0), max(space.Free, 0)
 	}

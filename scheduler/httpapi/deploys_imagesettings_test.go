@@ -40,7 +40,7 @@ func TestImage_HealthcheckAndPort(t *testing.T) {
 	}
 	stored := admit.Unit{Spec: shown, Lookup: admit.Lookup{Image: w.engine.View().Deploy(shop, 1).Image}}
 	require.NoError(t, stored.Parse())
-	require.Equal(t, []string{"/probe"}, stored.Full.Health.Command.Argv())
+	require.Equal(t, []string{"/probe"}, stored.Full.Health.Command.Args)
 	require.Equal(t, []api.SpecChange{
 		{Field: "health.interval", Old: "1s", New: "5s", Restart: true},
 		{Field: "health.startup", Old: "2m35s", New: "2m55s", Restart: true},

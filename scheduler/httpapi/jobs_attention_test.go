@@ -124,7 +124,7 @@ func testAttention_Sidecar(t *testing.T) {
 		before := w.engine.View().Task(task).GetProcesses()
 		shipper.State, shipper.Restarts, shipper.ExitCode = state, restarts, &code
 		all := []api.Process{shipper}
-		update := w.mesos.update(task, core.MesosRunning, &api.Report{Processes: &all})
+		update := w.mesos.update(task, core.MesosRunning, &api.Report{Processes: all})
 		update.UUID = fmt.Append(update.UUID, restarts)
 		w.deliver(update)
 		require.NotEqual(t, before, w.engine.View().Task(task).GetProcesses(), "the report is recorded")

@@ -331,7 +331,7 @@ func testDiagnosis_Sidecar(t *testing.T) {
 	w := begin(t)
 	w.put(diagnosed, `{"kind":"service","ready":{"after":"0s"},"sidecars":[{"name":"proxy","command":"x"}],`+work+`}`)
 	task := w.awaitRunning(diagnosed, 1)[0].ID
-	update := w.mesos.update(task, core.MesosRunning, &api.Report{Processes: &[]api.Process{{
+	update := w.mesos.update(task, core.MesosRunning, &api.Report{Processes: []api.Process{{
 		Name: "proxy", State: api.ProcessRestarting, Restarts: 4, ExitCode: new(2),
 		Message: "exited with status 2 after 3ms; its last line on stderr: bad config",
 	}}})

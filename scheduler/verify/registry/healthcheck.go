@@ -37,7 +37,7 @@ func healthcheck(cfg v1.Config) *api.Health {
 		args[i] = strings.ReplaceAll(args[i], "$", "$$") // the executor expands them, and Docker does not
 	}
 	return &api.Health{
-		Command:  &api.CommandCheck{Args: &args},
+		Command:  &api.CommandCheck{Args: args},
 		Interval: api.Duration(clamp(cmp.Or(h.Interval, healthInterval), 100*time.Millisecond, time.Hour)),
 		Timeout:  api.Duration(clamp(cmp.Or(h.Timeout, healthTimeout), 10*time.Millisecond, time.Hour)),
 		Startup:  api.Duration(clamp(h.StartPeriod, 0, 24*time.Hour)),

@@ -34,12 +34,12 @@ func TestHealthcheck(t *testing.T) {
 	config := v1.Config{Healthcheck: &v1.HealthConfig{
 		Test: []string{"CMD-SHELL", "probe $(hostname)"}, Interval: 48 * time.Hour, StartPeriod: time.Minute}}
 	require.Equal(t, &api.Health{
-		Command:  &api.CommandCheck{Args: &[]string{"/bin/sh", "-c", "probe $$(hostname)"}},
+		Command:  &api.CommandCheck{Args: []string{"/bin/sh", "-c", "probe $$(hostname)"}},
 		Interval: api.Duration(time.Hour), Timeout: api.Duration(30 * time.Second),
 		Startup: api.Duration(time.Minute), Failures: 3,
 	}, healthcheck(config))
 	config.Shell = []string{"bash", "-ec"}
-	require.Equal(t, []string{"bash", "-ec", "probe $$(hostname)"}, healthcheck(config).Command.Argv())
+	require.Equal(t, []string{"bash", "-ec", "probe $$(hostname)"}, healthcheck(config).Command.Args)
 }
 
 func TestSelectPlatform_PrefersTheLowestVariant(t *testing.T) {

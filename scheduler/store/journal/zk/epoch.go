@@ -39,7 +39,8 @@ func readEpoch(s session) (storedEpoch, error) {
 		return storedEpoch{}, fmt.Errorf("read %s: %w", path, err)
 	}
 	e := storedEpoch{version: stat.Version}
-	if e.number, err = strconv.ParseUint(string(b), 10, 64); err == nil {
+	e.number, err = strconv.ParseUint(string(b), 10, 64)
+	if err == nil {
 		return e, nil
 	}
 	if _, err := fmt.Sscanf(string(b), epochFormat, &e.number, &e.layout); err != nil {
