@@ -9,12 +9,16 @@ type ExecutorProtocol uint32
 
 // The protocols.
 const (
-	ProtocolRetired     ExecutorProtocol = 1 // of executors before a514cb21, where a task's record proves that
+	ProtocolRetired     ExecutorProtocol = 1 // of executors before a514cb21, as far as a task's record shows
 	ProtocolUnversioned ExecutorProtocol = 2 // of a514cb21 and 7f30900c, which report neither version nor protocol
 	ProtocolCurrent     ExecutorProtocol = 3
 
 	oldestSupportedProtocol = ProtocolUnversioned
 )
+
+// ExecutorSignature is a text in every executor with ProtocolCurrent. A scheduler looks for it in the file that it
+// serves, which may be for another architecture, and so cannot be asked.
+const ExecutorSignature = "perigee-executor with protocol 3;"
 
 // IsSupported reports whether all features work for a task with such an executor. Status updates and kills work with
 // every protocol.
@@ -34,7 +38,7 @@ func (v ExecutorVersion) String() string {
 	case 0:
 		return ""
 	case ProtocolRetired:
-		return "older than a514cb21"
+		return "older than 7f30900c"
 	}
 	return cmp.Or(v.Version, "7f30900c or older")
 }

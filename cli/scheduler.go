@@ -3,8 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -55,7 +53,7 @@ func listSchedulersCommand(a *app) *cobra.Command {
 				return err
 			}
 			return list(a.output, all, "", []string{
-				"ADDRESS", "ROLE", "VERSION", "ENTRY", "BEHIND", "CLOCK", "FEATURES", "NOTE",
+				"ADDRESS", "ROLE", "VERSION", "ENTRY", "BEHIND", "CLOCK", "NOTE",
 			},
 				func(s api.Scheduler) []string {
 					lag, clock := "", ""
@@ -66,19 +64,10 @@ func listSchedulersCommand(a *app) *cobra.Command {
 						clock = fmt.Sprintf("%+.3fs", s.ClockAhead.Std().Seconds())
 					}
 					return []string{s.Address, s.Role, s.Version, fmt.Sprint(s.Index), lag, clock,
-						strings.Join(unsharedFeatures(s, all), " "), cmp.Or(s.Unreachable, s.NotWritable)}
+						cmp.Or(s.Unreachable, s.NotWritable)}
 				})
 		}),
 	}
-}
-
-// unsharedFeatures returns the features of a scheduler that another one lacks, and that therefore wait for an upgrade.
-func unsharedFeatures(s api.Scheduler, all []api.Scheduler) []string {
-	return slices.DeleteFunc(slices.Clone(s.Features), func(feature string) bool {
-		return !slices.ContainsFunc(all, func(other api.Scheduler) bool {
-			return other.Unreachable == "" && !slices.Contains(other.Features, feature)
-		})
-	})
 }
 
 func printScheduler(o *output, s *api.Scheduler) {

@@ -16,7 +16,6 @@ import (
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/secrets"
-	"github.com/perigee-sched/perigee/internal/build"
 )
 
 // Executor runs tasks sequentially.
@@ -219,7 +218,7 @@ func (x *Executor) launch(l agent.Launch) {
 	d := &data.Definition
 	err := json.Unmarshal(l.Data, &data)
 	if d.Protocol > api.ProtocolCurrent {
-		err = fmt.Errorf("it needs protocol %d, and version %s has %d", d.Protocol, build.Version, api.ProtocolCurrent)
+		err = fmt.Errorf("this is %s the task needs protocol %d", api.ExecutorSignature, d.Protocol)
 	}
 	if err != nil {
 		run = func() {

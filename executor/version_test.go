@@ -12,5 +12,5 @@ func TestProtocol_NewerDefinitionIsRefused(t *testing.T) {
 	t.Parallel()
 	d := definition("true")
 	d.Protocol = api.ProtocolCurrent + 1
-	require.Contains(t, start(t, d).await("FAILED").Message, "it needs protocol 4")
+	require.Contains(t, start(t, d).await("FAILED").Message, "protocol 3; the task needs protocol 4")
 }

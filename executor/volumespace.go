@@ -63,13 +63,13 @@ func (t *task) measureVolumes(ctx context.Context) volumeSpaces {
 }
 
 // lastVolumeSpaces returns the measurements for the last update, which are the only ones of a short task.
-func (t *task) lastVolumeSpaces() *volumeSpaces {
+func (t *task) lastVolumeSpaces() volumeSpaces {
 	if len(t.volumes) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lastMeasureTimeout)
 	defer cancel()
-	return new(t.measureVolumes(ctx))
+	return t.measureVolumes(ctx)
 }
 
 // reportVolumes repeats the last update of a running task, with measurements that no later one repeats.

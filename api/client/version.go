@@ -34,11 +34,13 @@ func (c *Client) explainSkew(resp *http.Response, p *api.Problem) {
 }
 
 // mayBeAboutUnknownName judges a response without a version. A scheduler that never sends one marks no unknown fields
-// either, but quotes no value for them.
+// either, so only its words show them.
 func mayBeAboutUnknownName(p *api.Problem) bool {
-	lacksValue := func(f api.ProblemField) bool { return f.Value == nil }
+	isUnknown := func(f api.ProblemField) bool {
+		return strings.HasPrefix(f.Message, "unknown field") || strings.HasPrefix(f.Message, "unknown query parameter")
+	}
 	return p.Type == api.ProblemNoRoute ||
-		p.Status == http.StatusUnprocessableEntity && slices.ContainsFunc(p.Errors, lacksValue)
+		p.Status == http.StatusUnprocessableEntity && slices.ContainsFunc(p.Errors, isUnknown)
 }
 
 // fetchVersion returns the scheduler's version, or "" if the caller cannot read it.

@@ -17,8 +17,8 @@ func TestUnknownName_ErrorNamesBothVersions(t *testing.T) {
 	t.Parallel()
 	const (
 		unknown  = `{"title": "x", "errors": [{"location": "body.continues", "message": "m", "unknown": true}]}`
-		unmarked = `{"title": "x", "errors": [{"location": "body.continues", "message": "m"}]}`
-		invalid  = `{"title": "x", "errors": [{"location": "body.group", "message": "m", "value": "?"}]}`
+		unmarked = `{"title": "x", "errors": [{"location": "body.continues", "message": "unknown field"}]}`
+		invalid  = `{"title": "x", "errors": [{"location": "body.group", "message": "is missing"}]}`
 		named    = `{"title": "x", "type": "urn:perigee:no-route", "versions": {"client": "a", "scheduler": "b"}}`
 	)
 	for name, c := range map[string]struct {

@@ -63,6 +63,8 @@ func TestLastRelease(t *testing.T) {
 	t.Logf("%d acknowledged writes", len(w.responses.all()))
 
 	w.requireRefusal(a, released, "written by a newer Perigee")
+	b.args = append(b.args, "--executor-path", released+"-executor")
+	w.requireRefusal(b, built.perigee, "is of another release")
 	require.Len(t, w.upgradeBackups(), 1)
 	require.NoError(t, program.Command(".", nil, released, "state", "inspect", w.upgradeBackups()[0], "--verify"))
 }
@@ -97,6 +99,39 @@ func TestLastRelease_StandbyReturnsFromAPartition(t *testing.T) {
 	require.Same(t, leader, w.leader())
 	require.Equal(t, epoch, w.epoch(leader), "the leader was not fenced")
 	requireSameTasks()
+}
+
+func TestLastRelease_UpgradeWaitsForItsBackup(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	w := beginOnRelease(t, released)
+	w.stopWrites()
+	upgraded, dir := w.schedulers[0], filepath.Join(t.TempDir(), "backups")
+	upgraded.args = append(upgraded.args, "--journal-backup-dir", dir)
+	w.rollTo(built.perigee, upgraded)
+	require.NoError(t, os.Remove(dir))
+	require.NoError(t, os.WriteFile(dir, nil, 0o600))
+	for _, s := range w.others(upgraded) {
+		s.end(syscall.SIGTERM)
+	}
+	eventually(t, "the scheduler says why it does not lead", func() error {
+		status, err := upgraded.Scheduler(t.Context())
+		if err == nil && !strings.Contains(status.NotWritable, "save a backup first") {
+			err = fmt.Errorf("it says %q", status.NotWritable)
+		}
+		return err
+	})
+	layout, _, err := w.journal.conn.Get(w.journal.chroot + "/layout")
+	require.NoError(t, err)
+	require.Contains(t, string(layout), "layout 1")
+
+	require.NoError(t, os.Remove(dir))
+	require.Same(t, upgraded, w.leader())
+	backups, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Len(t, backups, 1)
 }
 
 // The release restores the backup from before the upgrade into a new journal.

@@ -28,7 +28,7 @@ func (w *world) migrate() {
 
 func (w *world) migration(records map[string]Record) []migrate.Change {
 	cluster := proto.CloneOf(records[record.KeyCluster].(*record.Cluster))
-	cluster.RecordVersion = 0
+	cluster.RecordVersion, cluster.FirstVersion = 0, "7f30900c"
 	changes, err := migrate.State(cluster, maps.All(records), w.now)
 	require.NoError(w.t, err)
 	return changes

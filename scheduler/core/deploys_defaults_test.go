@@ -3,6 +3,7 @@ package core
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -99,6 +100,28 @@ func TestDefaults_ReachUnchangedTasksOfAChangedWorkflow(t *testing.T) {
 	load := func() *class { return w.core.jobByKey[api.PartKey(jobWithArtifact, "load")].target().class }
 	w.play(fmt.Sprintf(put, ""))
 	require.Nil(t, load().spec.Artifacts[0].Copy)
-	w.play(fmt.Sprintf(put, `,"max_parallel":3`))
+	w.play(fmt.Sprintf(put, `,"owners":["ann"]`))
 	require.Equal(t, new(true), load().spec.Artifacts[0].Copy)
+	w.play("rollback " + jobWithArtifact)
+	require.Nil(t, load().spec.Artifacts[0].Copy)
+}
+
+func TestDefaults_OfAnEarlierDeployCanBeReached(t *testing.T) {
+	t.Parallel()
+	original, changed := putWithArtifact("batch", ""), putWithArtifact("batch", `,"env":{"V":"2"}`)
+	w := newDefaultsWorld(t, original)
+	w.play(changed, original)
+	require.Equal(t, api.CurrentDefaults, w.current().Edition())
+	w.request(RollBack{Job: jobWithArtifact, To: 1})
+	require.Equal(t, api.FirstDefaults, w.current().Edition())
+}
+
+func TestDefaults_StayWithTheStableSpecDuringAChange(t *testing.T) {
+	t.Parallel()
+	original := putWithArtifact("service", "")
+	w := newDefaultsWorld(t, original)
+	w.play(putWithArtifact("service", `,"env":{"V":"2"}`))
+	w.request(PutJob{Job: w.job([]byte(strings.TrimPrefix(original, "put "))), Supersede: true})
+	require.EqualValues(t, 3, w.current().Number)
+	require.Equal(t, api.FirstDefaults, w.current().Edition())
 }

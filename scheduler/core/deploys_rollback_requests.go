@@ -32,7 +32,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 		if err := ds.checkSecretsExist(to); err != nil {
 			return Result{}, err
 		}
-	} else if to.rec.Digest == j.target().rec.Digest && j.rollout == nil && !j.isMixed() {
+	} else if to.runsLike(j.target()) && j.rollout == nil && !j.isMixed() {
 		result := unchanged(j)
 		if to != j.target() {
 			result.Warnings = ds.rotationOf(j).ForRollback(to.rec, ds.rolledOutSecrets(to.class)).Warnings()

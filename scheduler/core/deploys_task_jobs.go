@@ -61,7 +61,7 @@ func (ds *deploys) restoreTaskJobs(j *job, d, source *deploy, notes Notes, actor
 			continue // runs fail this task, with a reason
 		}
 		taskJob := to.class.job
-		if to.rec.Digest != taskJob.target().rec.Digest {
+		if !to.runsLike(taskJob.target()) {
 			ds.redeploy(taskJob, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, notes, actor, &record.Rollout{})
 		}
 		ds.linkTaskJob(j, d, name, taskJob)

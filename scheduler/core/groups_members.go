@@ -90,7 +90,7 @@ func (gs *groups) observeMembers(g *deployGroup) []group.Member {
 		m.Scaling = j.rec.Scaling
 		m.HasSpec = rec.SupersededBy != "" && gs.hasSpecOf(g, i, j)
 		if back := j.deploy(rec.Back); back != nil {
-			m.IsBack = back.rec.Digest == j.target().rec.Digest
+			m.IsBack = back.runsLike(j.target())
 			m.KeepsData = g.rec.State == deployRollingBack && j.forbidsDowngradeTo(back.class)
 		}
 		if d := gs.latestDeploy(g, rec); d != nil {

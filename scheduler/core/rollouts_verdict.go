@@ -49,7 +49,7 @@ func (ro *rollouts) describeLackOfProof(r *rollout, step steps.Step) string {
 // wasScaledByUser reports whether a user has scaled the service since it began to leave a version that has worked.
 func (r *rollout) wasScaledByUser() bool {
 	j, before := r.job.rec, r.rec.ScaleBefore
-	isNewVersion := r.fallback() != nil && r.fallback().rec.Digest != r.deploy.rec.Digest && !r.deploy.rec.IsInPlace()
+	isNewVersion := r.fallback() != nil && !r.fallback().runsLike(r.deploy) && !r.deploy.rec.IsInPlace()
 	if before == nil || !isNewVersion {
 		return false
 	}

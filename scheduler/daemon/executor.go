@@ -1,17 +1,18 @@
 package daemon
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"debug/buildinfo"
 	"debug/elf"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/build"
 )
 
 // Executor is the perigee-executor binary that agents run.
@@ -36,27 +37,27 @@ func OpenExecutor(c config.Executor) (*Executor, error) {
 		return nil, fmt.Errorf(
 			"the executor that agents are to run: %w; build it beside this program, or set executor.path", err)
 	}
-	own, _ := debug.ReadBuildInfo()
-	other, _ := buildinfo.Read(f) // nil for a wrapper script
-	if isOtherVersion(own, other) {
-		f.Close()
-		return nil, fmt.Errorf("the executor %s has version %s, and this scheduler %s: "+
-			"install perigee-executor from the same release, or set executor.path", path, other.Main.Version, own.Main.Version)
-	}
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
+	program, err := io.ReadAll(f)
+	if err != nil {
 		f.Close()
 		return nil, fmt.Errorf("read the executor that agents are to run: %w", err)
 	}
-	x := &Executor{File: f, SHA256: hex.EncodeToString(h.Sum(nil))}
+	if hasOtherProtocol(program) {
+		f.Close()
+		return nil, fmt.Errorf("the executor %s is of another release than this scheduler (%s): "+
+			"install perigee-executor from the same release, or set executor.path", path, build.Version)
+	}
+	x := &Executor{File: f, SHA256: fmt.Sprintf("%x", sha256.Sum256(program))}
 	x.Loader, x.Machine = inspectELF(f)
 	return x, nil
 }
 
-// isOtherVersion reports whether two programs are known to be built from different versions of one module.
-func isOtherVersion(a, b *debug.BuildInfo) bool {
-	hasVersion := func(info *debug.BuildInfo) bool { return info != nil && strings.HasPrefix(info.Main.Version, "v") }
-	return hasVersion(a) && hasVersion(b) && a.Main.Path == b.Main.Path && a.Main.Version != b.Main.Version
+// hasOtherProtocol reports whether a program is a build of Perigee that would misread this scheduler's tasks. It says
+// nothing about other files, such as a wrapper script.
+func hasOtherProtocol(program []byte) bool {
+	const module = "github.com/perigee-sched/perigee"
+	info, err := buildinfo.Read(bytes.NewReader(program))
+	return err == nil && strings.HasPrefix(info.Path, module) && !bytes.Contains(program, []byte(api.ExecutorSignature))
 }
 
 // machines lists the architectures that Mesos runs on.

@@ -1,21 +1,23 @@
 package daemon
 
 import (
-	"runtime/debug"
+	"bytes"
+	"fmt"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
-func TestExecutorOfAnotherVersion(t *testing.T) {
+func TestExecutorOfAnotherProtocol(t *testing.T) {
 	t.Parallel()
-	built := func(module, version string) *debug.BuildInfo {
-		return &debug.BuildInfo{Main: debug.Module{Path: module, Version: version}}
-	}
-	scheduler := built("perigee", "v1.2.0")
-	require.True(t, isOtherVersion(scheduler, built("perigee", "v1.1.0")))
-	require.False(t, isOtherVersion(scheduler, scheduler))
-	require.False(t, isOtherVersion(scheduler, built("perigee", "(devel)")), "built without Git")
-	require.False(t, isOtherVersion(scheduler, built("wrapper", "v1.1.0")))
-	require.False(t, isOtherVersion(scheduler, nil), "no Go program")
+	require.Contains(t, api.ExecutorSignature, fmt.Sprintf("protocol %d;", api.ProtocolCurrent))
+	program, err := os.ReadFile("/proc/self/exe")
+	require.NoError(t, err)
+	require.False(t, hasOtherProtocol(program))
+	signature := []byte(api.ExecutorSignature)
+	require.True(t, hasOtherProtocol(bytes.ReplaceAll(program, signature, bytes.ToUpper(signature))))
+	require.False(t, hasOtherProtocol([]byte("#!/bin/sh")))
 }

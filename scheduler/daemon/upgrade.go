@@ -75,13 +75,20 @@ func (p *process) backUpBeforeUpgrade(ctx context.Context) error {
 	// Named after the index, so that repeated attempts do not fill the disk.
 	name := fmt.Sprintf("perigee-%s-before-upgrade-%d.backup", url.PathEscape(h.Cluster), h.Index)
 	path := filepath.Join(p.Config.BackupDir(), name)
+	if err := dirowner.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return backupError(err)
+	}
 	err := backup.Save(path, func(out io.Writer) error {
 		_, err := backup.Write(out, h, state.Records(""))
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("save a backup first: %w; make room, or set journal.backup_dir to another directory", err)
+		return backupError(err)
 	}
 	p.Log.Info("saved a backup before the upgrade; the earlier release can restore it", "path", path, "index", h.Index)
 	return nil
+}
+
+func backupError(err error) error {
+	return fmt.Errorf("save a backup first: %w; make room, or set journal.backup_dir to another directory", err)
 }

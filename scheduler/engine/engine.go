@@ -109,6 +109,8 @@ type Engine struct {
 	replica *replica // owned by Run
 	preload *preload // likewise
 	current atomic.Pointer[leadership]
+
+	upgradeFailure atomic.Pointer[string] // why BeforeUpgrade has ended the last leadership; nil if it has not
 }
 
 // New returns an Engine. Its view is empty until Run is called.

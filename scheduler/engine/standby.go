@@ -32,7 +32,11 @@ func (e *Engine) Run(ctx context.Context) error {
 		if err := e.lead(ctx, term); err != nil || ctx.Err() != nil {
 			return err
 		}
-		if err := retry.Sleep(ctx, rejoinDelay); err != nil {
+		delay := rejoinDelay
+		if e.upgradeFailure.Load() != nil {
+			delay = upgradeRetryDelay
+		}
+		if err := retry.Sleep(ctx, delay); err != nil {
 			return nil
 		}
 	}
@@ -296,6 +300,9 @@ func (e *Engine) Status() Status {
 		if s.Stalled == "" && e.View().Leads && !s.Leads {
 			s.Stalled = leaseNotRenewed
 		}
+	}
+	if failure := e.upgradeFailure.Load(); failure != nil && s.Leader == "" {
+		s.Stalled = *failure
 	}
 	s.Schedulers, _ = e.members()
 	if p, ok := e.opts.Lease.(interface{ Problem() string }); ok && s.Leader == "" {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 )
 
@@ -41,7 +40,7 @@ func (s backupHandlers) backupState(ctx context.Context, v *engine.View, in *Rea
 	h := backup.Header{
 		Cluster: s.Cluster, Incarnation: cluster.Incarnation, Framework: cluster.FrameworkId,
 		Index: v.Index, Epoch: v.Epoch,
-		RecordVersion: record.Version, // a view has today's form of each record, even while an older scheduler leads
+		RecordVersion: cluster.RecordVersion,
 		At:            time.Now().UTC(), Program: s.Version, Records: backup.CountKinds(v.Keys()),
 	}
 	c := callerOf(ctx)

@@ -219,9 +219,9 @@ class RetryTest(unittest.TestCase):
             with self.assertRaises(perigee.Problem) as caught:
                 c.deploy(unknown)
             self.assertIn(both, str(caught.exception))
-        with self.assertRaises(perigee.Problem) as caught:
-            client.deploy({"job": "py/devel/none", "kind": "batch"})
-        self.assertNotIn("version", caught.exception.detail)
+            with self.assertRaises(perigee.Problem) as caught:
+                c.deploy({"job": "py/devel/none", "kind": "batch"})
+            self.assertNotIn("version", caught.exception.detail)
 
     def test_index_is_forgotten_after_a_restore(self):
         def handle(request):

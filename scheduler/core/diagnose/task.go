@@ -64,7 +64,7 @@ func OfEnded(t *record.Task) api.Diagnosis {
 			NextStep: "Raise `resources.disk`, or make the task write less.", Command: showCommand(t)}
 	case t.Fault == record.Fault_FAULT_DOWNLOAD && t.State == record.TaskState_TASK_STATE_FAILED:
 		return api.Diagnosis{Cause: Detailed("The task could not get its artifacts or images", t.Message),
-			NextStep: "Check that they exist, and that agents may read them.", Command: showCommand(t)}
+			NextStep: "Check that they exist, that agents may read them, and that they fit.", Command: showCommand(t)}
 	case t.Fault == record.Fault_FAULT_DOWNLOAD:
 		return api.Diagnosis{Cause: Detailed("The task's container did not start", t.Message),
 			NextStep: "Check that its image exists, and that agents may pull it.", Command: showCommand(t)}

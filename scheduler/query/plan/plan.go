@@ -94,6 +94,21 @@ func newPlanner(s State, o *core.Observed, spec *api.Spec, images map[string]*ap
 	return p
 }
 
+// fullSpec returns the spec of a deploy as core runs it, or nil if the deploy is gone or cannot be read.
+func fullSpec(d *record.Deploy) *api.Spec {
+	spec, err := api.ParseSpec(d.GetSpec())
+	if err != nil {
+		return nil
+	}
+	return new(spec.WithImageHealth(api.ParseImageConfig(d.Image)).WithDefaultsOf(d.Edition()))
+}
+
+// defaults returns the edition of defaults that the deploy would have.
+func (p *planner) defaults() api.DefaultsEdition {
+	deploy := func(number uint32) *record.Deploy { return p.state.Deploy(p.Job, number) }
+	return steps.DefaultsAfter(p.job, p.From, new(p.withImageHealth()), deploy, fullSpec)
+}
+
 // withImageHealth returns the submitted spec with the health checks of its images, but without defaults.
 func (p *planner) withImageHealth() api.Spec {
 	return p.submitted.WithImageHealth(cmp.Or(p.images[p.Job], &api.ImageConfig{}))
@@ -116,15 +131,9 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 	p.From = p.job.RequestedDeploy(rollout)
 	target := p.state.Deploy(p.Job, p.From)
 	p.mixed = rollout == nil && (p.mixed || target.AwaitsBefore())
-	edition := api.CurrentDefaults
-	if target != nil {
-		if old, err := api.ParseSpec(target.Spec); err == nil {
-			p.old = new(old.WithImageHealth(api.ParseImageConfig(target.Image)).WithDefaultsOf(target.Edition()))
-			next := p.withImageHealth()
-			edition = steps.DefaultsAfter(p.old, target.Edition(), &next)
-			p.spec = next.WithDefaultsOf(edition)
-		}
-	}
+	edition := p.defaults()
+	p.spec = p.withImageHealth().WithDefaultsOf(edition)
+	p.old = fullSpec(target)
 	var current *api.Spec // with the number of instances of its file
 	if p.old != nil {
 		current = new(*p.old)

@@ -30,3 +30,16 @@ func TestMarkRetiredExecutors(t *testing.T) {
 		require.Equal(t, c.want == api.ProtocolRetired, len(s.changes) == 1, name)
 	}
 }
+
+func TestMarkRetiredExecutors_WithoutACA(t *testing.T) {
+	protocol := func(firstVersion string, answersPings bool) api.ExecutorProtocol {
+		s := &snapshot{cluster: &record.Cluster{FirstVersion: firstVersion}}
+		j := &job{tasks: []*record.Task{{State: record.TaskState_TASK_STATE_RUNNING, Started: true, ServesExec: true,
+			AnswersPings: answersPings}}}
+		s.markRetiredExecutors(j)
+		return j.tasks[0].ExecutorRelease().Protocol
+	}
+	require.Equal(t, api.ProtocolRetired, protocol("", false))
+	require.Equal(t, api.ProtocolUnversioned, protocol("", true))
+	require.Equal(t, api.ProtocolUnversioned, protocol("a514cb21", false))
+}

@@ -32,7 +32,8 @@ func Unmarshal(value []byte, m record.Message) error {
 }
 
 // Record sets the fields that the release which wrote a record or an event did not have. It changes nothing that this
-// release writes, since a leader keeps its own writes without decoding them.
+// release writes, since a leader keeps its own writes without decoding them. It must remove nothing that the previous
+// release reads, which restores the backups that a standby makes while it still leads.
 func Record(m record.Message) {
 	switch m := m.(type) {
 	case *record.Task:

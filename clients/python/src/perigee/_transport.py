@@ -244,8 +244,9 @@ class Transport:
         lacks_route = problem.status in (404, 405) and problem.type in ("", "urn:perigee:no-route")
         if version := response.headers.get(ops.VERSION):
             return version if lacks_route or any(e.unknown for e in problem.errors) else ""
-        # A scheduler that sends no version marks no unknown fields either. It quotes no value for those.
-        if not lacks_route and not (problem.status == 422 and any(e.value is None for e in problem.errors)):
+        # A scheduler that sends no version marks no unknown fields either. Only its words show them.
+        lacks_name = any(e.message.startswith(("unknown field", "unknown query parameter")) for e in problem.errors)
+        if not lacks_route and not lacks_name:
             return ""
         request = Request(ops.GET_SCHEDULER)
         limits = Limits(_VERSION_TIMEOUT, min(cutoff, time.monotonic() + _VERSION_TIMEOUT))
