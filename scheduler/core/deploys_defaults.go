@@ -7,10 +7,11 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// defaultsFor returns the edition of defaults that a deploy of a unit would have. j is nil for a new job.
+// defaultsFor returns the edition of defaults that a deploy of a unit would have: none later than the one
+// that it was submitted with, which may have been before an upgrade. j is nil for a new job.
 func (j *job) defaultsFor(u *admit.Unit) api.DefaultsEdition {
 	if j == nil {
-		return api.CurrentDefaults
+		return u.Defaults
 	}
 	deploy := func(number uint32) *record.Deploy {
 		if d := j.deploy(number); d != nil {
@@ -20,7 +21,7 @@ func (j *job) defaultsFor(u *admit.Unit) api.DefaultsEdition {
 	}
 	specOf := func(d *record.Deploy) *api.Spec { return j.deploy(d.Number).class.unit.Full }
 	next := u.Spec.WithImageHealth(u.ImageConfig)
-	return steps.DefaultsAfter(j.rec, j.requested().rec.Number, &next, deploy, specOf)
+	return min(u.Defaults, steps.DefaultsAfter(j.rec, j.requested().rec.Number, &next, deploy, specOf))
 }
 
 // runsLike reports whether two deploys have the same spec, and the same defaults for it.

@@ -29,11 +29,22 @@ type defaultsWorld struct {
 }
 
 func newDefaultsWorld(t *testing.T, put string) *defaultsWorld {
+	return upgradeAfter(t, put, roomForAll, "serve "+jobWithArtifact, "wait 1m")
+}
+
+// upgradeAfter plays commands as an earlier release.
+func upgradeAfter(t *testing.T, commands ...string) *defaultsWorld {
 	w := &defaultsWorld{world: newWorld(t)}
-	w.play("lead", put, roomForAll, "serve "+jobWithArtifact, "wait 1m")
+	w.play("lead")
+	w.play(commands...)
 	for _, rec := range w.records {
-		if d, ok := rec.(*record.Deploy); ok {
-			d.Defaults = uint32(api.FirstDefaults)
+		switch rec := rec.(type) {
+		case *record.Deploy:
+			rec.Defaults = uint32(api.FirstDefaults)
+		case *record.Group:
+			for _, m := range rec.Members {
+				m.Defaults = uint32(api.FirstDefaults)
+			}
 		}
 	}
 	w.seen = func(r Ready) {
@@ -46,7 +57,7 @@ func newDefaultsWorld(t *testing.T, put string) *defaultsWorld {
 			}
 		}
 	}
-	w.play("fail over", "serve "+jobWithArtifact)
+	w.play("fail over")
 	return w
 }
 
@@ -123,5 +134,14 @@ func TestDefaults_StayWithTheStableSpecDuringAChange(t *testing.T) {
 	w.play(putWithArtifact("service", `,"env":{"V":"2"}`))
 	w.request(PutJob{Job: w.job([]byte(strings.TrimPrefix(original, "put "))), Supersede: true})
 	require.EqualValues(t, 3, w.current().Number)
+	require.Equal(t, api.FirstDefaults, w.current().Edition())
+}
+
+func TestDefaults_OfAGroupAreThoseOfItsSubmission(t *testing.T) {
+	t.Parallel()
+	second := strings.TrimPrefix(putWithArtifact("batch", ""), "put ")
+	w := upgradeAfter(t, `group {"job":"web/prod/db","kind":"service"} `+second)
+	require.Nil(t, w.core.jobByKey[jobWithArtifact], "it waits for its turn")
+	w.play(roomForAll, "serve web/prod/db", "wait 1m")
 	require.Equal(t, api.FirstDefaults, w.current().Edition())
 }

@@ -14,7 +14,7 @@ import (
 func memberOf(job *admit.Job) *record.GroupMember {
 	root := job.Root()
 	m := &record.GroupMember{Job: job.Key(), Spec: root.Canonical, Image: root.Image, Signatures: root.Signatures,
-		Digest: api.Digest(root.Canonical)}
+		Digest: api.Digest(root.Canonical), Defaults: uint32(root.Defaults)}
 	for _, u := range job.Units()[1:] {
 		if u.Size() == 0 {
 			continue
@@ -37,7 +37,11 @@ func (g *deployGroup) job(i int) (*admit.Job, error) {
 	for task, checked := range m.CheckedTasks {
 		lookups[task] = admit.Lookup{Image: checked.Image, Signatures: checked.Signatures}
 	}
-	return admit.Restore(m.Spec, "", lookups)
+	job, err := admit.Restore(m.Spec, "", lookups)
+	if err != nil {
+		return nil, err
+	}
+	return job.WithDefaultsOf(api.DefaultsEdition(m.Defaults)), nil
 }
 
 // dropSpec frees what a member needs only until it begins.

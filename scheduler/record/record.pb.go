@@ -3375,6 +3375,7 @@ type GroupMember struct {
 	Inherited       bool                    `protobuf:"varint,155,opt,name=inherited,proto3" json:"inherited,omitempty"`        // a replaced group has changed the job; deploy is that group's until this one makes its own
 	Removed         bool                    `protobuf:"varint,156,opt,name=removed,proto3" json:"removed,omitempty"`            // by the group's rollback
 	RollbackFailed  bool                    `protobuf:"varint,157,opt,name=rollback_failed,proto3" json:"rollback_failed,omitempty"`
+	Defaults        uint32                  `protobuf:"varint,220,opt,name=defaults,proto3" json:"defaults,omitempty"` // the current api.DefaultsEdition when the group was submitted
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3554,6 +3555,13 @@ func (x *GroupMember) GetRollbackFailed() bool {
 		return x.RollbackFailed
 	}
 	return false
+}
+
+func (x *GroupMember) GetDefaults() uint32 {
+	if x != nil {
+		return x.Defaults
+	}
+	return 0
 }
 
 // CheckedTask holds the results of the image and signature checks of a workflow task before its deploy.
@@ -6777,7 +6785,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x06\n" +
 	"\vGroupMember\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x16\n" +
@@ -6802,7 +6810,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tunchanged\x18\x9a\x01 \x01(\bR\tunchanged\x12\x1d\n" +
 	"\tinherited\x18\x9b\x01 \x01(\bR\tinherited\x12\x19\n" +
 	"\aremoved\x18\x9c\x01 \x01(\bR\aremoved\x12)\n" +
-	"\x0frollback_failed\x18\x9d\x01 \x01(\bR\x0frollback_failed\x1a_\n" +
+	"\x0frollback_failed\x18\x9d\x01 \x01(\bR\x0frollback_failed\x12\x1b\n" +
+	"\bdefaults\x18\xdc\x01 \x01(\rR\bdefaults\x1a_\n" +
 	"\x11CheckedTasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
 	"\x05value\x18\x02 \x01(\v2\x1e.perigee.record.v1.CheckedTaskR\x05value:\x028\x01\"C\n" +

@@ -95,6 +95,15 @@ func Units(spec *api.Spec) []*Unit {
 	return units
 }
 
+// WithDefaultsOf returns the job with the defaults of an edition.
+func (j *Job) WithDefaultsOf(edition api.DefaultsEdition) *Job {
+	other := &Job{warnings: j.warnings}
+	for _, u := range j.units {
+		other.units = append(other.units, u.WithDefaultsOf(edition))
+	}
+	return other
+}
+
 // Key returns the job's name, as team/stage/name.
 func (j *Job) Key() string { return j.Spec().Job }
 
