@@ -93,7 +93,9 @@ func unknownCommand(c *cobra.Command, typed string) error {
 			suggestions = append(suggestions, name)
 		}
 	}
-	if name := nearest.Name(typed, names); name != "" && !slices.Contains(suggestions, name) {
+	if listing := listingFor(c, typed); listing != "" { // the nearest name may be a verb that starts work
+		suggestions = []string{listing}
+	} else if name := nearest.Name(typed, names); name != "" && !slices.Contains(suggestions, name) {
 		suggestions = append(suggestions, name)
 	}
 	message := fmt.Sprintf("unknown command %q", typed)
@@ -110,6 +112,21 @@ func unknownCommand(c *cobra.Command, typed string) error {
 		message += fmt.Sprintf("; `perigee history task list --job %s` lists its finished tasks", typed)
 	}
 	return usageErrorf("%s", message)
+}
+
+// listingFor returns the subcommand of c that lists the things that a plural names, or "".
+func listingFor(c *cobra.Command, plural string) string {
+	noun, isPlural := strings.CutSuffix(plural, "s")
+	if !isPlural {
+		return ""
+	}
+	if c.Name() == "workflow" && noun == "run" {
+		return "grid"
+	}
+	if list, _, err := c.Find([]string{noun, "list"}); err == nil && list.Name() == "list" {
+		return noun + " list"
+	}
+	return ""
 }
 
 // verbSynonyms maps other programs' verbs to ours.

@@ -22,6 +22,8 @@ func TestMisuse(t *testing.T) {
 		"history web/prod/shop":           "`perigee history task list --job web/prod/shop`",
 		"job delete":                      "unknown command \"delete\": did you mean `perigee job remove`?",
 		"token lst":                       "unknown command \"lst\": did you mean `perigee token list`?",
+		"runs":                            "did you mean `perigee run list`?",
+		"workflow runs":                   "did you mean `perigee workflow grid`?",
 		"webhook nosuch":                  "unknown command \"nosuch\"\n`perigee webhook --help` lists the commands",
 		"stat":                            "did you mean `perigee state` or `perigee status`?",
 		"nosuchverb":                      "unknown command \"nosuchverb\"\n`perigee --help` lists the commands",
