@@ -89,7 +89,7 @@ func (t *task) checkCopiesFit() error {
 	exceedsLimit := disk > 0 && copies > disk
 	if always && exceedsLimit && t.definition.Defaults >= api.CopyingDefaults {
 		return fmt.Errorf("copies of the artifacts need %d MiB, and resources.disk is %s: "+
-			"raise that, or set copy: false on each artifact to mount them",
+			"raise that, or mount them with copy: false and no copy: true",
 			(copies+api.MiB-1)/api.MiB, disk)
 	}
 	return nil
