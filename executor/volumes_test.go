@@ -151,12 +151,12 @@ func TestVolume_IsMeasured(t *testing.T) {
 	})
 	require.InDelta(t, 1<<20, running.report.Volumes["v-1"].Used, 64<<10)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "data/pipe"), []byte("\n"), 0))
-	last := (*r.await("FINISHED").report.Volumes)["v-1"]
+	last := r.await("FINISHED").report.Volumes["v-1"]
 	require.InDelta(t, 0, last.Used, 64<<10)
 	require.Positive(t, last.Free)
 
 	d.Spec.Command = "mkdir -p db" + strings.Repeat("/d", 257)
-	require.Empty(t, *startOn(t, dir, d).await("FINISHED").report.Volumes, "a partial figure would be wrong")
+	require.Empty(t, startOn(t, dir, d).await("FINISHED").report.Volumes, "a partial figure would be wrong")
 }
 
 func TestVolume_IsVerifiedWithoutChanges(t *testing.T) {

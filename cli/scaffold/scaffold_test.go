@@ -125,7 +125,7 @@ func TestWrite_SaysHowAPEXStartsFaster(t *testing.T) {
 		require.NoError(t, archive.Close())
 		enter(t, map[string]string{"app.pex": pex.String()})
 		spec, text, _ := write(t, Options{Source: "app.pex"})
-		require.Equal(t, new(true), spec.Artifacts[0].Copy, "it is never mounted unasked")
+		require.Equal(t, new(true), spec.WithDefaults().Artifacts[0].Copy, "it is never mounted unasked")
 		require.Equal(t, !isVenv, strings.Contains(text, "--venv --sh-boot"), text)
 	}
 }

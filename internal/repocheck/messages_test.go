@@ -19,6 +19,7 @@ func TestMessages(t *testing.T) {
 	for name, f := range files {
 		if !within(name, "cli", "ui", "api/client", "scheduler/frontends", "scheduler/query") ||
 			strings.HasSuffix(name, "_test.go") ||
+			within(name, "api/client/version.go") || // messages of a released scheduler, which cannot change
 			within(name, "cli/doctor", "cli/endpoints/template.go") { // messages of Mesos and of text/template
 			continue
 		}

@@ -22,13 +22,13 @@ func TestOfEnded(t *testing.T) {
 			State: lost, Fault: record.Fault_FAULT_DOWNLOAD, Message: "manifest unknown"},
 		"The task could not start: secret db does not exist.": {
 			State: failed, StartupStage: record.StartupStage_STARTUP_STAGE_SECRETS, Message: "secret db does not exist"},
-		`The command exited with status 1: "error: no disk".`: {State: failed, ExitCode: 1,
+		`The command exited with status 1: "error: no disk".`: {State: failed, Exited: true, ExitCode: 1,
 			Message: "exited with status 1 after 2s; its last line on stderr: \x1b[1;31merror\x1b[0m: no disk"},
-		"The task failed: timed out after 1h.": {State: failed, ExitCode: 143, Message: "timed out after 1h"},
-		`The command exited with status 1: "FAILED test_a … pytest 8".`: {State: failed, ExitCode: 1,
+		"The task failed: timed out after 1h.": {State: failed, Exited: true, ExitCode: 143, Message: "timed out after 1h"},
+		`The command exited with status 1: "FAILED test_a … pytest 8".`: {State: failed, Exited: true, ExitCode: 1,
 			Message: "exited with status 1 after 2s; its last error on stdout: FAILED test_a; " +
 				"its last line on stderr: pytest 8"},
-		`The command exited with status 1: "unhealthy, last: x".`: {State: failed, ExitCode: 1,
+		`The command exited with status 1: "unhealthy, last: x".`: {State: failed, Exited: true, ExitCode: 1,
 			Message: "exited with status 1 after 2s; its last line on stderr: unhealthy, last: x"},
 	} {
 		require.Equal(t, want, OfEnded(task).Cause)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	mesosapi "github.com/mesos/mesos-go/api/v1/lib"
@@ -160,18 +159,7 @@ func (p *process) reportRunning(healthy *bool) {
 	p.update(mesosapi.TASK_RUNNING, encode(r), healthy)
 }
 
-var encodedReports sync.Map
-
-func encode(r api.Report) []byte {
-	if text, ok := encodedReports.Load(r); ok {
-		return text.([]byte)
-	}
-	text := must(json.Marshal(r))
-	if r.Processes == nil { // otherwise the key is new each time
-		encodedReports.Store(r, text)
-	}
-	return text
-}
+func encode(r api.Report) []byte { return must(json.Marshal(r)) }
 
 func (p *process) stop() {
 	if !p.isRunning() {

@@ -91,9 +91,9 @@ func (p *process) exitSidecar() {
 }
 
 // sidecarStates returns nil while there is nothing to report.
-func (p *process) sidecarStates() *[]api.Process {
+func (p *process) sidecarStates() []api.Process {
 	if p.sidecar.Restarts == 0 {
 		return nil
 	}
-	return &[]api.Process{p.sidecar}
+	return []api.Process{p.sidecar}
 }
