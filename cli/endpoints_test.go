@@ -63,8 +63,8 @@ func TestEndpoints_Port(t *testing.T) {
 			fmt.Fprint(w, `{"items":[]}`)
 			return
 		}
-		fmt.Fprintln(w, `data: {"whole":true,"services":[{"job":"web/prod/shop","ports":["http","admin"],"instances":[`+
-			`{"task":"t1","host":"h1","ports":{"http":31000,"admin":31001},"ready_at":"2026-11-21T03:11:39Z"}]}]}`+"\n")
+		fmt.Fprint(w, `data: {"whole":true,"services":[{"job":"web/prod/shop","ports":["http","admin"],"instances":[`+
+			`{"task":"t1","host":"h1","ports":{"http":31000,"admin":31001},"ready_at":"2026-11-21T03:11:39Z"}]}]}`+"\n\n")
 	}))
 	t.Cleanup(server.Close)
 	run := func(args ...string) (string, string) {
