@@ -263,7 +263,8 @@ func (c *callAudit) checkNoOverlap(until time.Time) error {
 		for i, a := range all {
 			for _, b := range all[i+1:] {
 				overlaps := a.from.Before(b.to) && b.from.Before(a.to)
-				if overlaps && !c.mayFollowEarly(a.Task, b.Task) && !c.mayFollowEarly(b.Task, a.Task) {
+				isDeployed := strings.HasPrefix(a.Job, heldPrefix) && a.Deploy != b.Deploy
+				if overlaps && !isDeployed && !c.mayFollowEarly(a.Task, b.Task) && !c.mayFollowEarly(b.Task, a.Task) {
 					return violationf("%s had two tasks at once: %s from %s to %s, %s from %s to %s", slot,
 						a.Id, a.from.Format("05.000"), a.to.Format("05.000"), b.Id, b.from.Format("05.000"),
 						b.to.Format("05.000"))

@@ -208,6 +208,18 @@ func (c *journalReader) apply(entries []entry) {
 	c.groups = append(c.groups, g)
 }
 
+// isMigration reports whether a group raises the version of the records, which a leader does before it writes its own
+// record. The states of these tests need only one group for that.
+func (c *journalReader) isMigration(entries []entry) bool {
+	before, last := c.history[record.KeyCluster], entries[len(entries)-1]
+	if len(before) == 0 || len(last.Puts) == 0 || len(last.Events) > 0 {
+		return false
+	}
+	put, after := last.Puts[len(last.Puts)-1], new(record.Cluster)
+	return put.Key == record.KeyCluster && proto.Unmarshal(put.Value, after) == nil &&
+		after.RecordVersion > before[len(before)-1].record.(*record.Cluster).RecordVersion
+}
+
 // epochOf returns the epoch of a group. The first group of an epoch contains the leader's record, which
 // later groups must not change.
 func (c *journalReader) epochOf(entries []entry) *epoch {
@@ -221,6 +233,9 @@ func (c *journalReader) epochOf(entries []entry) *epoch {
 				}
 			}
 		}
+	}
+	if leader == nil && c.isMigration(entries) {
+		return c.epochs[len(c.epochs)-1] // it restates what the earlier release has written
 	}
 	first := entries[0]
 	if n := len(c.epochs); n == 0 || c.epochs[n-1].number != first.Epoch {

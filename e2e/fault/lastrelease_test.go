@@ -141,10 +141,10 @@ func TestLastRelease_GoBack(t *testing.T) {
 	released, err := program.LastRelease("../..", releaseDir())
 	require.NoError(t, err)
 	w := beginOnRelease(t, released)
-	w.stopWrites()
 	requireSameTasks := w.watchTasks(web)
 	w.upgradeAll()
 	w.edit("this change is lost")
+	w.stopWrites()
 	backups := w.upgradeBackups()
 	require.Len(t, backups, 1)
 

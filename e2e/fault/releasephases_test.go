@@ -27,6 +27,9 @@ type heldDeploy struct {
 	serves uint32             // the deploy that serves in the end
 }
 
+// heldPrefix begins the names of their jobs.
+const heldPrefix = "phases/prod/"
+
 const blueGreen = `"strategy":"blue-green","keep":"1h"`
 
 func canaryStep(fields string) string {
@@ -129,7 +132,7 @@ func (w *world) startAll(binary string) {
 // beginHeld deploys a service, and holds its second deploy.
 func (w *world) beginHeld(held heldDeploy) *heldService {
 	w.Helper()
-	s := &heldService{w: w, heldDeploy: held, job: "phases/prod/" + held.name,
+	s := &heldService{w: w, heldDeploy: held, job: heldPrefix + held.name,
 		flags: filepath.Join(effectsDir(), program.UniqueName("flags"))}
 	require.NoError(w, os.Mkdir(s.flags, 0o755))
 	s.deploy(1)
@@ -192,9 +195,9 @@ func (s *heldService) deploy(version int) {
 		update = ""
 	}
 	spec, err := api.DecodeSpec(fmt.Appendf(nil, `{"job":%q,"kind":"service","instances":2,
-		"command":"exec sleep 1000000","env":{"FLAGS":%q},"resources":{"cpus":0.01,"memory":"16MiB"},"update":{%s},
+		"command":%q,"env":{"FLAGS":%q},"resources":{"cpus":0.01,"memory":"16MiB"},"update":{%s},
 		"ready":{"interval":"1s","command":{"command":"test -e $FLAGS/open || test ! -e $FLAGS/%d.$PERIGEE_INSTANCE"}}}`,
-		s.job, s.flags, update, version))
+		s.job, s.w.effects.appendCommand()+"; exec sleep 1000000", s.flags, update, version))
 	require.NoError(s.w, err)
 	request := &api.DeployRequest{Spec: spec, Replace: true}
 	s.must(s.w.leader().StartDeploy(s.w.Context(), request, client.WriteOptions{}))

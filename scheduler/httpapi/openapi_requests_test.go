@@ -143,8 +143,6 @@ func (w *world) prepare(command string, ids map[string]string) {
 		require.NoError(w, err)
 		ids["$WEBHOOK"] = page.Items[0].ID
 	}
-	if strings.HasSuffix(command, "/v1/identity/keys") {
-	}
 	if strings.Contains(command, "/v1/identity/keys/") {
 		keys := w.engine.View().SigningKeys().Keys
 		ids["$OLD_KEY"], ids["$NEW_KEY"] = keys[0].Id, keys[1].Id
