@@ -40,8 +40,11 @@ func resolveVersion(info *debug.BuildInfo, version, commit, date string) (string
 	if module := moduleVersion(info); version == unknownVersion && module != "" && module != "(devel)" {
 		version = strings.TrimSuffix(module, "+incompatible")
 	}
+	if commit != "" || version == unknownVersion {
+		return version, commit, date // every task starts an executor, which must not compile the expression
+	}
 	if parts := pseudoVersion().FindStringSubmatch(version); parts != nil {
-		commit = cmp.Or(commit, parts[2])
+		commit = parts[2]
 		if at, err := time.Parse("20060102150405", parts[1]); err == nil {
 			date = cmp.Or(date, at.Format(time.RFC3339))
 		}
