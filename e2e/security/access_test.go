@@ -72,7 +72,7 @@ func TestAccess_SeveralSchedulersWithTokensAndTLS(t *testing.T) {
 	for _, s := range []*e2e.SecureScheduler{leader, standby, other} {
 		requireDenied(g, "this requires deployer of web in prod", s, made.Text, "deploy", "--yes", g.Job("prod"))
 		requireDenied(g, "this requires", s, made.Text, "token", "list")
-		requireDenied(g, "a token is required", s, "", "jobs")
+		requireDenied(g, "a token is required", s, "", "job", "list")
 	}
 	require.NotContains(t, g.Must(leader, admin, "job", "list"), "prod")
 

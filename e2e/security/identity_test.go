@@ -203,7 +203,7 @@ func TestIdentity_RecoversFromALostKey(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(site.keyFile, []byte(secrets.NewKey()), 0o600))
 	require.NoError(t, process.Restart(w.Ctx))
-	require.Regexp(t, "workload identity .* cannot be decrypted", w.CLI("status").Stdout)
+	require.Regexp(t, `workload identity +at risk\n.* cannot be decrypted`, w.CLI("status").Stdout)
 	file := w.JobFile("run", spec+"kind: batch\n"+printToken)
 	plan := w.CLI("plan", file)
 	require.Contains(t, plan.Stdout+plan.Stderr, "new tasks will wait for their identity")

@@ -54,7 +54,7 @@ func TestMembersPublishStatus(t *testing.T) {
 	for _, l := range []*Lease{a, b, c} {
 		all := awaitMembers(t, l, "three members, the first of which leads", func(all []lease.Member) bool {
 			unmeasured := func(m lease.Member) bool { return m.Skew == nil } // before the first measurement
-			return len(all) == 3 && all[0].Address == "b:1" && all[1].Index == 50 &&
+			return len(all) == 3 && all[0].Address == "b:1" && all[1].Index == 50 && all[1].Candidate &&
 				!slices.ContainsFunc(all, unmeasured)
 		})
 		for i := range all {
