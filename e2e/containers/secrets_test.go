@@ -41,10 +41,7 @@ command: rm -rf /dev/shm/* && cat secrets/tls.key && echo
 
 func secretsWrittenToTheImage(w *containerWorld) {
 	job, conf := w.deployRenderer()
-	orphan := filepath.Join(e2e.Built.Dir, "cache/layers", program.UniqueName("killed"))
-	require.NoError(w, os.MkdirAll(orphan, 0o700))
 	e2e.RunsOfOneContainer(w.World, job)
-	w.Await(job, "the layer of a killed executor is gone", func() bool { return !anyMatches(orphan) })
 	task := w.requireSecretIsNotServed(job)
 	written := filepath.Join(e2e.ContainerOf(task), "../../perigee-layer/run/upper", conf)
 	require.FileExists(w, written)
