@@ -131,7 +131,12 @@ type Item struct {
 
 // Items returns the items of a mapped task, or nil if the run has not expanded it.
 func (t *Task) Items() []Item {
-	if t.Task.Each == nil || t.Detail.Items == 0 && t.State != Succeeded || t.IsMarkedOrKept() && len(t.Runs) == 0 {
+	if t.Task.Each == nil {
+		return nil
+	}
+	notExpanded := t.Detail.Items == 0 && t.State != Succeeded
+	succeededWithoutRuns := t.IsMarkedOrKept() && len(t.Runs) == 0
+	if notExpanded || succeededWithoutRuns {
 		return nil
 	}
 	list, _ := t.Sources.Items(t.Task.Each) // empty if the task could not start

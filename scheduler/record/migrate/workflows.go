@@ -56,7 +56,9 @@ func WithZone(spec *api.Spec, w *record.Run) *record.Run {
 // isBehind reports whether the recorded outcome of a task is behind the run's other records.
 func isBehind(t *flow.Task) bool {
 	neverRan := t.State == flow.Waiting || t.State == flow.Skipped || t.State == flow.UpstreamFailed
-	return neverRan && len(t.Runs) > 0 || t.IsMarkedOrKept() && t.State != flow.Succeeded
+	missesRuns := neverRan && len(t.Runs) > 0
+	missesSuccess := t.IsMarkedOrKept() && t.State != flow.Succeeded
+	return missesRuns || missesSuccess
 }
 
 // reconstruct sets the outcomes of the tasks of a run that has begun.
