@@ -69,7 +69,7 @@ func TestUnconfirmed(t *testing.T) {
 	w.mesos.restartMaster()
 	s := w.schedulers[0]
 	eventually(t, "the task is unconfirmed again", func() error { return s.shows("explain "+web, explained) })
-	output, err := s.cli("agents drain " + before.Host + " --reason dead --detach")
+	output, err := s.cli("agent drain " + before.Host + " --reason dead --detach")
 	require.NoError(t, err, output)
 	eventually(t, "a replacement is ready", func() error { return s.shows("status "+web, "stopping: replaced by") })
 	w.mesos.startAgent(before.Host)

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from http.client import HTTPResponse
 
 from . import _operations as ops
-from ._errors import Error, Misconfigured, Problem
+from ._errors import Misconfigured, Problem
 from ._http import CONNECTION_ERRORS, read_lines
 from ._models import Event
 from ._transport import Request, Retry, Transport, backoff, parse
