@@ -72,9 +72,9 @@ func routingOf(t *task) *api.Spec { return cmp.Or(t.job.classOf(t.class.version(
 
 func balancerOf(t *task) *api.Balancer { return routingOf(t).Balancer }
 
-// serves reports whether a task gets requests once it is ready. During a blue-green deploy, one of the
+// getsTraffic reports whether a task gets requests once it is ready. During a blue-green deploy, one of the
 // two sets does not.
-func serves(t *task) bool {
+func getsTraffic(t *task) bool {
 	j := t.job
 	if r := j.rollout; r != nil && r.switching && r.rec.Phase != phaseRollingBack {
 		return t.class.version() == r.deploy.class.version()
@@ -84,7 +84,7 @@ func serves(t *task) bool {
 
 // awaitsRoute reports whether a healthy task must wait until requests can reach it.
 func awaitsRoute(t *task) bool {
-	if !serves(t) {
+	if !getsTraffic(t) {
 		return false
 	}
 	announce := announceOf(t)
@@ -313,7 +313,7 @@ func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 func (b *balancers) upstreamOf(t *task) *record.Upstream {
 	balancer := balancerOf(t)
 	canServe := t.rec.State == taskRunning && !t.stopping() && (t.rec.Ready || t.rec.Proven)
-	if balancer == nil || !(canServe || t.rec.IsUnconfirmedEndpoint()) || !serves(t) {
+	if balancer == nil || !(canServe || t.rec.IsUnconfirmedEndpoint()) || !getsTraffic(t) {
 		return nil
 	}
 	port := max(0, slices.Index(t.class.spec.Ports, balancer.Port))

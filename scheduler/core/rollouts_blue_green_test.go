@@ -42,7 +42,7 @@ func (c *storageCluster) reportReady(deploy uint32, passes bool, instances ...ui
 // endpoints returns the deploy of each endpoint.
 func (c *storageCluster) endpoints() (deploys []uint32) {
 	for _, t := range c.ready(frontend) {
-		if t.StopAt == 0 && serves(c.core.taskByID[t.Id]) {
+		if t.StopAt == 0 && getsTraffic(c.core.taskByID[t.Id]) {
 			deploys = append(deploys, t.Deploy)
 		}
 	}

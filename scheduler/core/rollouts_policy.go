@@ -61,7 +61,7 @@ func lastFailure(r *rollout, instance uint32) string {
 // isUnregistered reports whether an instance's new task could serve, but its load balancer has not added it.
 func (r *rollout) isUnregistered(instance uint32) bool {
 	t := r.job.slot(instance).onVersion(r.deploy.class.version())
-	return t != nil && r.job.upstreams != nil && t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t)
+	return t != nil && r.job.upstreams != nil && t.rec.State == taskRunning && t.upstream != upstreamAdded && getsTraffic(t)
 }
 
 // rollsBackOnFailure reports whether a failure rolls the instances back to an earlier deploy.

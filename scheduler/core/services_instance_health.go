@@ -84,6 +84,17 @@ func (s *state) isCrashLooping(t *task) bool {
 // task as unreachable.
 func (s *state) isDisconnected(t *task) bool { return t.launched() && s.placer.IsAbsent(t.rec.Agent) }
 
+// isConfirmed reports whether Mesos vouches for the state of a task: its agent is connected, and has reregistered since
+// the last failover of the master.
+func (s *state) isConfirmed(t *task) bool {
+	return t.rec.State != taskUnreachable && !s.isDisconnected(t) && !s.mesos.recovered[t.rec.Agent]
+}
+
+// serves reports whether clients can count on a task. Being ready includes its ServerSet and its load balancer.
+func (s *state) serves(t *task) bool {
+	return t.rec.Ready && !t.stopping() && !t.isWithheld() && s.isConfirmed(t)
+}
+
 func (s *state) hasUnreachableVolume(t *task) bool {
 	isUnreachable := func(v *volume) bool { return v.isNeeded() && v.rec.UnreachableAt != 0 }
 	return t.class.isStateful() && slices.ContainsFunc(s.storage.byJob[t.rec.Job].attached(t.rec.Instance), isUnreachable)
