@@ -47,13 +47,16 @@ var mayImport = map[string][]string{
 		"scheduler/auth/identity", "scheduler/freshness", "scheduler/tokenuse"),
 
 	// These are stricter than the directory that contains them.
-	"scheduler/autoscale/policy":    {},
-	"scheduler/discovery/directory": {"scheduler/discovery", "scheduler/engine", "scheduler/record"},
-	"scheduler/query/search":        {"scheduler/discovery/directory", "scheduler/engine", "scheduler/record"},
-	"scheduler/tasks/outputs":       {"scheduler/record"},
-	"scheduler/tasks/taskexec":      {"scheduler/record"},
-	"scheduler/tasks/tasklog":       {"scheduler/record"},
-	"scheduler/verify/registry":     {},
+	"scheduler/autoscale/policy": {},
+	"scheduler/query/search":     {"scheduler/discovery/directory", "scheduler/engine", "scheduler/record"},
+	"scheduler/tasks/outputs":    {"scheduler/record"},
+	"scheduler/tasks/taskexec":   {"scheduler/record"},
+	"scheduler/tasks/tasklog":    {"scheduler/record"},
+	"scheduler/verify/registry":  {},
+
+	"scheduler/discovery/directory": {
+		"scheduler/discovery", "scheduler/engine", "scheduler/record", "scheduler/core/service",
+	},
 }
 
 func aboveEngine(others ...string) []string {

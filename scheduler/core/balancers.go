@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -67,8 +67,11 @@ type Announced struct {
 
 func (Announced) isInput() {}
 
-// routingOf returns the spec that defines how requests reach a task: the newest one of its version.
-func routingOf(t *task) *api.Spec { return cmp.Or(t.job.classOf(t.class.version()), t.class).spec }
+// routingOf returns the spec that defines how requests reach a task.
+func routingOf(t *task) *api.Spec {
+	j := t.job
+	return j.deploy(service.RoutingDeploy(deploysOf{j}, j.rec, t.rec.Deploy).Number).class.spec
+}
 
 func balancerOf(t *task) *api.Balancer { return routingOf(t).Balancer }
 
@@ -87,7 +90,7 @@ func awaitsRoute(t *task) bool {
 	if !getsTraffic(t) {
 		return false
 	}
-	announce := announceOf(t)
+	announce := routingOf(t).Announce
 	return balancerOf(t) != nil && t.upstream != upstreamAdded || announce != nil && announce.Wait && !t.announced
 }
 

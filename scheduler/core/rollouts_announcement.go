@@ -24,17 +24,6 @@ func (j *job) awaitsAnnouncement(rec *record.Rollout) bool {
 	return j.changesSection(rec.Back, func(s *api.Spec) any { return s.Announce })
 }
 
-// announceOf returns the settings with which a task is announced; it has to agree with package serverset. A change in
-// place that has not succeeded applies only while it is the job's current deploy.
-func announceOf(t *task) *api.Announce {
-	j, version := t.job, t.class.version()
-	stable := j.deploy(j.rec.Stable)
-	if stable != nil && version == stable.class.version() && version != j.target().class.version() {
-		return stable.class.spec.Announce
-	}
-	return routingOf(t).Announce
-}
-
 // releaseUnannounced makes the tasks ready that wait for an announcement which the job's new settings do not ask for.
 // Nothing would report one.
 func (s *state) releaseUnannounced(j *job) {

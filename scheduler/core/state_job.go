@@ -24,6 +24,24 @@ func (j *job) deploy(number uint32) *deploy {
 	return nil
 }
 
+// deploysOf gives package service the deploys of one job.
+type deploysOf struct{ job *job }
+
+func (of deploysOf) Deploy(_ string, number uint32) *record.Deploy {
+	if d := of.job.deploy(number); d != nil {
+		return d.rec
+	}
+	return nil
+}
+
+func (of deploysOf) Deploys(_ string, yield func(*record.Deploy) bool) {
+	for _, d := range of.job.deploys {
+		if !yield(d.rec) {
+			return
+		}
+	}
+}
+
 // target returns the deploy whose spec the job should run.
 func (j *job) target() *deploy { return j.deploy(j.rec.Deploy) }
 

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net"
@@ -15,22 +16,21 @@ const metaPrefix = "__meta_perigee_"
 
 // Prometheus returns services as targets for file_sd_configs and http_sd_configs. Each running instance
 // is a target, even if it is not ready, since its metrics may show why. port selects a port for all
-// services; by default, each service's metrics port is used. Services without that port are omitted.
+// services; by default, the metrics port of each instance's version is used. Instances without that port are omitted.
 func Prometheus(services []*Service, port string) ([]byte, error) {
 	out, first := []byte{'['}, true
 	for _, s := range services {
-		metrics := metricsOf(s, port)
-		if metrics.Port == "" {
-			continue
-		}
-		labels, err := json.Marshal(serviceLabels(s, metrics)) // the same for all instances
-		if err != nil {
-			return nil, err
-		}
+		scrapes := map[*Settings]scrape{}
 		for i := range s.Instances {
-			number, ok := s.Instances[i].Ports[metrics.Port]
+			settings := s.Instances[i].Settings
+			target, isKnown := scrapes[settings]
+			if !isKnown {
+				target = scrapeOf(s.Job, *cmp.Or(settings, &Settings{Labels: s.Labels, Metrics: s.Metrics}), port)
+				scrapes[settings] = target
+			}
+			number, ok := s.Instances[i].Ports[target.port]
 			if !ok {
-				continue // runs an older spec
+				continue
 			}
 			if !first {
 				out = append(out, ',')
@@ -39,11 +39,26 @@ func Prometheus(services []*Service, port string) ([]byte, error) {
 			out = append(out, "\n{\"targets\":["...)
 			out = appendJSONString(out, address(s.Instances[i].Host, number))
 			out = append(out, "],\"labels\":"...)
-			out = append(out, labels[:len(labels)-1]...)
+			out = append(out, target.labels[:len(target.labels)-1]...)
 			out = append(s.Instances[i].appendLabels(out), "}}"...)
 		}
 	}
 	return append(out, "]\n"...), nil
+}
+
+// scrape is how Prometheus scrapes the instances of one version.
+type scrape struct {
+	port   string // "" if it does not
+	labels []byte // a JSON object
+}
+
+func scrapeOf(job string, s Settings, port string) scrape {
+	metrics := metricsOf(s, port)
+	if metrics.Port == "" {
+		return scrape{}
+	}
+	labels, _ := json.Marshal(versionLabels(job, s, metrics)) // never fails
+	return scrape{metrics.Port, labels}
 }
 
 // appendLabels appends the labels that differ between instances of a service.
@@ -65,17 +80,17 @@ func appendJSONString(dst []byte, text string) []byte {
 
 // metricsOf returns the port and path of a service's metrics. If port is set, it is used with the
 // default path, unless the service specifies a path for that port.
-func metricsOf(s *Service, port string) api.Metrics {
+func metricsOf(s Settings, port string) api.Metrics {
 	if s.Metrics != nil && (port == "" || port == s.Metrics.Port) {
 		return *s.Metrics
 	}
 	return api.Metrics{Port: port}
 }
 
-func serviceLabels(s *Service, metrics api.Metrics) map[string]string {
-	team, stage, name := api.JobKey(s.Job).Split()
+func versionLabels(job string, s Settings, metrics api.Metrics) map[string]string {
+	team, stage, name := api.JobKey(job).Split()
 	labels := map[string]string{
-		metaPrefix + "job":   s.Job,
+		metaPrefix + "job":   job,
 		metaPrefix + "team":  team,
 		metaPrefix + "stage": stage,
 		metaPrefix + "name":  name,

@@ -17,8 +17,9 @@ import (
 
 // Service is a service with its running instances.
 type Service struct {
-	Job     string            `json:"job"`
-	Ports   []string          `json:"ports,omitempty"` // names in the spec's order
+	Job   string   `json:"job"`
+	Ports []string `json:"ports,omitempty"` // names in the order of the current deploy's spec
+	// Labels and Metrics are those of the version that most of the serving instances run.
 	Labels  map[string]string `json:"labels,omitempty"`
 	Metrics *api.Metrics      `json:"metrics,omitempty"`
 	// Instances are sorted by number and task. They include instances that are not ready, or no longer.
@@ -37,6 +38,14 @@ type Instance struct {
 	ReadyAt time.Time `json:"ready_at,omitzero"`
 	// Unconfirmed is that of api.Endpoint.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Settings is nil unless the instance's version has others than the Service.
+	Settings *Settings `json:"settings,omitempty"`
+}
+
+// Settings are the labels and metrics of one version of a service.
+type Settings struct {
+	Labels  map[string]string `json:"labels,omitempty"`
+	Metrics *api.Metrics      `json:"metrics,omitempty"`
 }
 
 // Serves reports whether the instance is ready to receive requests.
@@ -93,15 +102,20 @@ func (s Selection) MatchesName(job string) bool {
 	})
 }
 
-// Matches reports whether a service is selected.
-func (s Selection) Matches(svc *Service) bool {
+// MatchesLabels reports whether a version with these labels is selected, regardless of its job's name.
+func (s Selection) MatchesLabels(labels map[string]string) bool {
 	for _, wanted := range s.Labels {
 		name, value, withValue := strings.Cut(wanted, "=")
-		if got, ok := svc.Labels[name]; !ok || withValue && got != value {
+		if got, ok := labels[name]; !ok || withValue && got != value {
 			return false
 		}
 	}
-	return s.MatchesName(svc.Job)
+	return true
+}
+
+// Matches reports whether a service is selected.
+func (s Selection) Matches(svc *Service) bool {
+	return s.MatchesLabels(svc.Labels) && s.MatchesName(svc.Job)
 }
 
 // IsPattern reports whether job contains wildcards.

@@ -71,10 +71,14 @@ func (in *ServiceSelector) selection() (discovery.Selection, error) {
 func (d *discoverer) selectServices(
 	ctx context.Context, v *engine.View, selection discovery.Selection,
 ) []*directory.Listing {
-	all, sees := d.directory.Services(v), callerOf(ctx).sees
-	return slices.DeleteFunc(slices.Clone(all), func(l *directory.Listing) bool {
-		return !selection.Matches(l.Service) || !sees(l.Service.Job)
-	})
+	var selected []*directory.Listing
+	sees := callerOf(ctx).sees
+	for _, l := range d.directory.Services(v) {
+		if l = l.Select(selection); l != nil && sees(l.Service.Job) {
+			selected = append(selected, l)
+		}
+	}
+	return selected
 }
 
 type listEndpointsInput struct {
@@ -110,10 +114,7 @@ func (d *discoverer) watch(ctx context.Context, v *engine.View, in *ServiceSelec
 	if err != nil {
 		return nil, err
 	}
-	sees := callerOf(ctx).sees
-	next := d.directory.Follow(func(service *discovery.Service) bool {
-		return selection.Matches(service) && sees(service.Job)
-	})
+	next := d.directory.Follow(selection, callerOf(ctx).sees)
 	t := &watchStream{s: d.s, kind: "endpoints", minInterval: minWatchInterval}
 	t.poll = func(v *engine.View) watchEvent {
 		if change := next(v); change != nil {

@@ -60,7 +60,7 @@ func BenchmarkDiscovery(b *testing.B) {
 		defer runtime.UnlockOSThread()
 		d := directory.New(w.engine.View, directory.NewSpecs())
 		chosen := discovery.Selection{Jobs: []string{"team0?/prod/*"}}
-		next, n, took := d.Follow(chosen.Matches), 0, time.Duration(0)
+		next, n, took := d.Follow(chosen, func(string) bool { return true }), 0, time.Duration(0)
 		require.Greater(b, len(next(w.engine.View()).Services), 500-1)
 		for b.Loop() {
 			n++

@@ -65,6 +65,35 @@ func testDiscovery_ChoosesServices(t *testing.T) {
 		strings.Count(w.do("GET", "/v1/endpoints/traefik?label=tier&job=web/*/*", "").body, `"servers"`))
 }
 
+func TestDiscovery_TasksKeepTheSettingsOfTheirVersion(t *testing.T) {
+	bubble.Run(t, testDiscovery_TasksKeepTheSettingsOfTheirVersion)
+}
+func testDiscovery_TasksKeepTheSettingsOfTheirVersion(t *testing.T) {
+	w := begin(t)
+	w.deploy(shop, site(watched))
+	w.awaitDeployEnd(shop, 1, api.DeploySucceeded)
+	next := w.watchServices("?label=tier%3Dback")
+	require.Empty(t, next().Services)
+	w.deploy(shop, site(`"labels": {"tier": "back"}, "metrics": {"port": "http", "path": "/new"},
+		"update": {"strategy": "canary", "steps": [{"instances": 1, "manual": true}]}`))
+	var canary discovery.Service
+	for len(canary.Endpoints()) == 0 {
+		canary = next().Services[0]
+	}
+	require.Len(t, canary.Instances, 1)
+	require.Equal(t, map[string]string{"tier": "back"}, canary.Labels)
+
+	old := w.list("")[shop] - 1
+	require.Positive(t, old)
+	require.Equal(t, map[string]int{shop: old}, w.list("?label=tier%3Dfront"))
+	require.Equal(t, map[string]int{shop: 1}, w.list("?label=tier%3Dback"))
+	require.Equal(t, old, strings.Count(w.do("GET", "/v1/endpoints/traefik?label=tier%3Dfront", "").body, `"url"`))
+	targets := w.do("GET", "/v1/endpoints/prometheus", "").body
+	require.Equal(t, 1, strings.Count(targets, `"__meta_perigee_label_tier":"back"`))
+	require.Equal(t, 1, strings.Count(targets, `"__metrics_path__":"/new"`))
+	require.Contains(t, targets, `"__meta_perigee_label_tier":"front"`)
+}
+
 // A caller who may read one team finds only that team's services.
 func TestDiscovery_ShowsWhatTheCallerMaySee(t *testing.T) {
 	bubble.Run(t, testDiscovery_ShowsWhatTheCallerMaySee)

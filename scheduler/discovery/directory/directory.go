@@ -3,16 +3,11 @@
 package directory
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -35,12 +30,6 @@ type entry struct {
 	memo     *atomic.Value
 	*Listing                         // nil if the job is not a service
 	tasks    map[uint32]*record.Task // see currentTasks
-}
-
-// Listing is an immutable description of a service.
-type Listing struct {
-	Service *discovery.Service
-	Digest  [sha256.Size]byte // of the whole description
 }
 
 // New returns a directory of the newest view.
@@ -120,16 +109,19 @@ func (d *Directory) refresh(v *engine.View) {
 
 // Follow returns a function that reports the changes of selected services since its last call, or nil if
 // there are none. The first call returns all of them.
-func (d *Directory) Follow(match func(*discovery.Service) bool) func(*engine.View) *discovery.Change {
+func (d *Directory) Follow(
+	selection discovery.Selection, sees func(job string) bool,
+) func(*engine.View) *discovery.Change {
 	started, prev := false, []*Listing(nil)
 	return func(v *engine.View) *discovery.Change {
 		cur := d.Services(v)
 		c := &discovery.Change{Index: v.Index, Whole: !started}
 		diffListings(prev, cur, func(before, after *Listing) {
+			before, after = before.Select(selection), after.Select(selection)
 			switch {
-			case after != nil && match(after.Service):
+			case after != nil && sees(after.Service.Job):
 				c.Services = append(c.Services, *after.Service)
-			case before != nil && match(before.Service):
+			case before != nil && sees(before.Service.Job):
 				c.Gone = append(c.Gone, before.Service.Job)
 			}
 		})
@@ -179,43 +171,4 @@ func (d *Directory) updateEntry(v *engine.View, r *record.Job, last entry) entry
 		cur = last.Listing
 	}
 	return entry{job: r.Key, memo: memo, Listing: cur}
-}
-
-// buildListing returns the listing of a job, or nil if it is not a service.
-func (d *Directory) buildListing(v *engine.View, r *record.Job) *Listing {
-	p := d.specs.Get(v.Deploy(r.Key, r.Deploy))
-	if p == nil || p.Spec.Kind != api.KindService {
-		return nil
-	}
-	s := &discovery.Service{
-		Job:       r.Key,
-		Ports:     p.Spec.Ports,
-		Labels:    p.Spec.Labels,
-		Metrics:   p.Spec.Metrics,
-		Instances: []discovery.Instance{},
-	}
-	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		isRunning := t.State == record.TaskState_TASK_STATE_RUNNING || t.IsUnconfirmedEndpoint()
-		if t.Run != "" || !isRunning {
-			return true
-		}
-		i := discovery.Instance{Instance: int(t.Instance), Task: t.Id, Deploy: t.Deploy, Host: t.Host,
-			Unconfirmed: t.IsUnconfirmedEndpoint()}
-		if len(t.Ports) > 0 {
-			i.Ports = d.specs.Get(v.Deploy(t.Job, t.Deploy)).NamedPorts(t.Ports)
-		}
-		if engine.IsEndpoint(r, t) {
-			i.ReadyAt = time.UnixMilli(t.ReadyAt).UTC()
-		}
-		s.Instances = append(s.Instances, i)
-		return true
-	})
-	slices.SortFunc(s.Instances, func(a, b discovery.Instance) int {
-		return cmp.Or(cmp.Compare(a.Instance, b.Instance), cmp.Compare(a.Task, b.Task))
-	})
-	text, err := json.Marshal(s)
-	if err != nil {
-		panic(err) // JSON can represent all of its fields
-	}
-	return &Listing{Service: s, Digest: sha256.Sum256(text)}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -13,7 +14,7 @@ type View interface {
 	Cluster() *record.Cluster
 	Jobs(from string, yield func(*record.Job) bool)
 	Job(key string) *record.Job
-	Deploy(job string, number uint32) *record.Deploy
+	service.Deploys
 	// Reachable returns the tasks in a job's endpoints, and the tasks that only wait for requests to be able to reach
 	// them, sorted by instance and id. If more is true, further tasks may become reachable without a notification.
 	Reachable(*record.Job) (all []*record.Task, more bool)
@@ -107,14 +108,10 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	isMoving := isWaiting && prev.isUsable() && stable.TaskGeneration() == current.TaskGeneration() &&
 		(!cur.isUsable() || cur.loc != prev.loc)
 	known := knownMembers{before: before}
-	add := func(t *record.Task, own *record.Deploy, a *announceSpec) {
+	add := func(t *record.Task, a *announceSpec) {
 		m, ok := known.find(t, a)
 		if !ok {
-			ports := a.ports
-			if o := p.spec(own); o != nil {
-				ports = o.ports
-			}
-			m = newMember(p.owner(a.loc.servers), t, ports, a.primary)
+			m = newMember(p.owner(a.loc.servers), t, a.ports, a.primary)
 			m.task, m.spec = t, a
 		}
 		j.watchTasks = j.watchTasks || t.Proven // it may fail its readiness check without an event
@@ -129,14 +126,13 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		if len(t.Ports) == 0 {
 			continue
 		}
-		own := v.Deploy(name, t.Deploy)
-		effective := effectiveDeploy(own, stable, current)
-		a := p.spec(effective)
-		if isMoving && effective == current {
-			add(t, own, prev)
+		routing := service.RoutingDeploy(v, r, t.Deploy)
+		a := p.spec(routing)
+		if isMoving && routing == current {
+			add(t, prev)
 		}
 		if a.isUsable() && (!t.Proven || a.wait) {
-			add(t, own, a)
+			add(t, a)
 		}
 	}
 	return j
@@ -168,18 +164,6 @@ func (k *knownMembers) find(t *record.Task, a *announceSpec) (member, bool) {
 		}
 	}
 	return member{}, false
-}
-
-// effectiveDeploy returns the deploy whose settings apply to a task of own: the current or else the stable one, if that
-// would keep the task. A deploy that only moves the announcement restarts no task, and neither does its rollback.
-func effectiveDeploy(own, stable, current *record.Deploy) *record.Deploy {
-	own = cmp.Or(own, stable, current)
-	for _, d := range []*record.Deploy{current, stable} {
-		if d != nil && d.TaskGeneration() == own.TaskGeneration() {
-			return d
-		}
-	}
-	return own
 }
 
 // claimOf returns the claim for a location, and appends one if there is none.

@@ -85,6 +85,16 @@ func (c *cluster) Deploy(job string, n uint32) *record.Deploy {
 	return nil
 }
 
+func (c *cluster) Deploys(job string, yield func(*record.Deploy) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range c.deploys[job] {
+		if !yield(d) {
+			return
+		}
+	}
+}
+
 func (c *cluster) Reachable(r *record.Job) (all []*record.Task, _ bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

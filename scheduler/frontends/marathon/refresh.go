@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -49,8 +48,7 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 func (s *Server) refreshLoop(ctx context.Context, changed signal) {
-	specs := directory.NewSpecs()
-	dir := directory.New(s.Engine.View, specs)
+	dir := directory.New(s.Engine.View, directory.NewSpecs())
 	var lastServices []*directory.Listing
 	var lastOld *[]app
 	for old := new([]app); ; {
@@ -73,7 +71,7 @@ func (s *Server) refreshLoop(ctx context.Context, changed signal) {
 		lastServices, lastOld = services, old
 		var variants []variant
 		for _, l := range services {
-			variants = append(variants, variantsOf(v, specs, l.Service)...)
+			variants = append(variants, variantsOf(l)...)
 		}
 		if old == nil {
 			s.partial.Store(buildSnapshot(variants, nil, s.OwnerOf))
@@ -85,22 +83,18 @@ func (s *Server) refreshLoop(ctx context.Context, changed signal) {
 	}
 }
 
-// variantsOf returns the deploys of a service that name an app and have serving instances, oldest first. A service
-// without such instances has its current deploy.
-func variantsOf(v *engine.View, specs *directory.Specs, service *discovery.Service) (variants []variant) {
-	serving := map[uint32][]discovery.Instance{}
-	for _, in := range service.Instances {
-		if in.Serves() {
-			serving[in.Deploy] = append(serving[in.Deploy], in)
+// variantsOf returns the versions of a service that name an app and have serving instances, oldest first. A service
+// without such instances has its current version.
+func variantsOf(l *directory.Listing) (variants []variant) {
+	isIdle := func(in discovery.Instance) bool { return !in.Serves() }
+	isServed := slices.ContainsFunc(l.Service.Instances, func(in discovery.Instance) bool { return in.Serves() })
+	for _, v := range l.Versions {
+		if v.Spec.Labels[migrate.IDLabel] == "" {
+			continue
 		}
-	}
-	if len(serving) == 0 {
-		serving[v.Job(service.Job).GetDeploy()] = nil
-	}
-	for _, n := range slices.Sorted(maps.Keys(serving)) {
-		d := v.Deploy(service.Job, n)
-		if p := specs.Get(d); p != nil && p.Spec.Labels[migrate.IDLabel] != "" {
-			variants = append(variants, variant{&p.Spec, time.UnixMilli(d.CreatedAt), serving[n]})
+		serving := slices.DeleteFunc(slices.Clone(v.Instances), isIdle)
+		if len(serving) > 0 || v.IsCurrent && !isServed {
+			variants = append(variants, variant{v.Spec, time.UnixMilli(v.Deploy.CreatedAt), serving})
 		}
 	}
 	return variants

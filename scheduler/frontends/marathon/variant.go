@@ -17,7 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
-// variant is one deploy of a service, with those of its instances that serve. An app has one definition, but may have
+// variant is one version of a service, with those of its instances that serve. An app has one definition, but may have
 // several variants, whose labels and ports differ.
 type variant struct {
 	spec      *api.Spec // with defaults
