@@ -155,6 +155,8 @@ type DeployRequest struct {
 	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress instead of being rejected
 	// Resume a paused job with this deploy; if the deploy fails, the job is paused again.
 	Resume bool `json:"resume,omitempty"`
+	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
+	Unchecked bool `json:"unchecked,omitempty"`
 	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.
 	Pools map[string]PoolRequest `json:"pools,omitempty"`
 	// The `intent_revision` of the job or plan that this request is based on. If a deploy, rollback or removal has been
@@ -176,8 +178,9 @@ type RollbackRequest struct {
 	// current one.
 	To uint32 `json:"to,omitempty"`
 	DeployNotes
-	Replace   bool `json:"replace,omitempty"`   // supersede a deploy in progress instead of being rejected
-	Unchecked bool `json:"unchecked,omitempty"` // do not check first that the artifacts still exist
+	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress instead of being rejected
+	// Do not check that the images and artifacts still exist, and stop working tasks without checking other systems.
+	Unchecked bool `json:"unchecked,omitempty"`
 	// The `intent_revision` of the job or plan that this request is based on. If a deploy, rollback or removal has been
 	// submitted since, the response is 412, and nothing changes.
 	BasedOn *uint64 `json:"based_on,omitempty"`
@@ -187,6 +190,8 @@ type RollbackRequest struct {
 type RedeployRequest struct {
 	DeployNotes
 	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress, with that deploy's spec
+	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
+	Unchecked bool `json:"unchecked,omitempty"`
 	// The `intent_revision` of the job that this request is based on; by default, the one when the request arrives. If a
 	// deploy, rollback or removal has been submitted since, the response is 412, and nothing changes.
 	BasedOn *uint64 `json:"based_on,omitempty"`
@@ -195,6 +200,8 @@ type RedeployRequest struct {
 // BounceRequest is a request to replace all tasks of a service.
 type BounceRequest struct {
 	Incremental bool `json:"incremental,omitempty"` // replace instances one at a time instead of all together
+	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
+	Unchecked bool `json:"unchecked,omitempty"`
 	DeployNotes
 }
 
@@ -243,6 +250,8 @@ type DeployGroupRequest struct {
 	Specs []Spec `json:"specs"` // specs to deploy, in order
 	DeployNotes
 	Replace bool `json:"replace,omitempty"` // supersede deploys in progress instead of being rejected
+	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
+	Unchecked bool `json:"unchecked,omitempty"`
 	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.
 	Pools map[string]PoolRequest `json:"pools,omitempty"`
 	// By job, the `intent_revision` that this request is based on. If a deploy, rollback or removal of such a job has

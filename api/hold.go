@@ -56,6 +56,8 @@ type AgentsRequest struct {
 	// How many agents are drained at a time; by default all. The next one begins when another is
 	// active again or, if they are decommissioned, empty.
 	Batch int `json:"batch,omitempty"`
+	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // AgentsChanged is the response to an AgentsRequest.

@@ -29,6 +29,7 @@ type deployFlags struct {
 	independent bool
 	// keepsOtherProjects is set by an import, whose user has not seen the names of the jobs.
 	keepsOtherProjects bool
+	unchecked          bool
 }
 
 // noteFlags are the notes that are stored with a deploy.
@@ -100,6 +101,7 @@ Ctrl-C stops watching, not the deploy.`,
 	c.Flags().BoolVar(&f.independent, "independent", false,
 		"deploy each file on its own, several at a time; a failure rolls back only its file")
 	f.addSubmitFlags(c)
+	addUncheckedFlag(c, &f.unchecked)
 	c.Flags().BoolVar(&f.resume, "resume", false,
 		"resume a paused job with this deploy; if it fails, the job is paused again")
 	return c
@@ -224,7 +226,7 @@ func (d *submission) deployJob(ctx context.Context) error {
 }
 
 func (f *deployFlags) jobRequest(spec *api.Spec, notes api.DeployNotes, basedOn map[string]uint64) *api.DeployRequest {
-	r := &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: f.replace, Resume: f.resume}
+	r := &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: f.replace, Resume: f.resume, Unchecked: f.unchecked}
 	if revision, ok := basedOn[spec.Job]; ok {
 		r.BasedOn = &revision
 	}
@@ -234,7 +236,9 @@ func (f *deployFlags) jobRequest(spec *api.Spec, notes api.DeployNotes, basedOn 
 func (f *deployFlags) groupRequest(
 	jobs []config.Job, notes api.DeployNotes, basedOn map[string]uint64,
 ) *api.DeployGroupRequest {
-	return &api.DeployGroupRequest{Specs: specsOfJobs(jobs), DeployNotes: notes, Replace: f.replace, BasedOn: basedOn}
+	return &api.DeployGroupRequest{
+		Specs: specsOfJobs(jobs), DeployNotes: notes, Replace: f.replace, BasedOn: basedOn, Unchecked: f.unchecked,
+	}
 }
 
 // selectJobs selects jobs by name, or all if there are no names.

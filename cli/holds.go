@@ -21,6 +21,7 @@ type holdFlags struct {
 	duration, deadline, timeout time.Duration
 	batch                       int
 	wait, detach, yes           bool
+	unchecked                   bool
 }
 
 func (f *holdFlags) add(c *cobra.Command, action string) {
@@ -50,12 +51,13 @@ func (f *holdFlags) request(cmd *cobra.Command, args []string) (r api.AgentsRequ
 		return r, usageErrorf("--batch %d: it must be at least 1", f.batch)
 	}
 	return api.AgentsRequest{
-		Agents:   agents,
-		Where:    f.where,
-		Reason:   f.reason,
-		For:      api.Duration(f.duration),
-		Deadline: api.Duration(f.deadline),
-		Batch:    f.batch,
+		Agents:    agents,
+		Where:     f.where,
+		Reason:    f.reason,
+		For:       api.Duration(f.duration),
+		Deadline:  api.Duration(f.deadline),
+		Batch:     f.batch,
+		Unchecked: f.unchecked,
 	}, nil
 }
 
@@ -158,6 +160,7 @@ func drainingCommand(a *app, c *cobra.Command, state string, hold agentsRequest)
 		addForFlag(c, &f.duration, "activate the agents after this time")
 	}
 	durationVar(c, &f.deadline, "deadline", 0, "stop the remaining tasks after this time, such as 1h")
+	addUncheckedFlag(c, &f.unchecked)
 	c.Flags().IntVar(&f.batch, "batch", 0, "drain at most this many agents at a time (default: all)")
 	c.Flags().BoolVarP(&f.wait, "wait", "w", true, "wait until the agents are empty")
 	c.Flags().BoolVar(&f.detach, "detach", false, "do not wait")

@@ -13,7 +13,7 @@ import (
 
 // pauseScope selects whether `pause` and `resume` act on the deploy or on the job's tasks. It is needed if both are
 // possible.
-type pauseScope struct{ deploy, tasks bool }
+type pauseScope struct{ deploy, tasks, unchecked bool }
 
 func (f *pauseScope) add(c *cobra.Command, deploy, tasks string) {
 	c.Flags().BoolVar(&f.deploy, "deploy", false, deploy)
@@ -156,9 +156,11 @@ func resumeCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "resume JOB...", Short: "Resume a paused job or deploy", Args: cobra.MinimumNArgs(1),
 		Long: `Resumes a paused job or a paused deploy. If both are paused, choose one with --tasks or
---deploy.` + bulkHelp,
+--deploy. --unchecked also continues a deploy, bounce or rollback that waits for another
+system, such as Vault or a registry.` + bulkHelp,
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			f.deploy = f.deploy || f.unchecked
 			if selectsSeveral(args) {
 				return f.bulkResume(c, yes).run(cmd, a, c, args)
 			}
@@ -166,6 +168,8 @@ func resumeCommand(a *app) *cobra.Command {
 		}),
 	}
 	f.add(c, "continue the deploy in progress", "start the job's tasks again")
+	addUncheckedFlag(c, &f.unchecked)
+	c.MarkFlagsMutuallyExclusive("unchecked", "tasks")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before resuming several jobs")
 	return c
 }
@@ -216,11 +220,15 @@ func (f pauseScope) resume(
 		}
 	}
 	if f.deploy {
-		w, err := c.ResumeDeploy(ctx, job, 0, "", client.WriteOptions{})
+		resume, unchanged := c.ResumeDeploy, "Deploy NUMBER of JOB is not paused."
+		if f.unchecked {
+			resume, unchanged = c.ResumeDeployUnchecked, "Deploy NUMBER of JOB is already unchecked."
+		}
+		w, err := resume(ctx, job, 0, "", client.WriteOptions{})
 		if err != nil {
 			return err
 		}
-		return printDeployResult(o, w, continueMessage(w), "Deploy NUMBER of JOB is not paused.")
+		return printDeployResult(o, w, continueMessage(w), unchanged)
 	}
 	w, err := c.ResumeJob(ctx, job, precondition)
 	if err != nil {

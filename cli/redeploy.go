@@ -54,6 +54,7 @@ and the status is 13.`,
 		}),
 	}
 	c.Flags().BoolVar(&r.Replace, "replace", false, "replace a deploy that is in progress, and use its spec")
+	addUncheckedFlag(c, &r.Unchecked)
 	notes.add(c)
 	wait.add(c)
 	return c

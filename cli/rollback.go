@@ -73,7 +73,8 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 	notes.add(c)
 	c.Flags().BoolVar(&r.Replace, "replace", false,
 		"with --to: replace a deploy that is in progress, instead of failing")
-	c.Flags().BoolVar(&r.Unchecked, "unchecked", false, "do not check whether the artifacts and the image still exist")
+	c.Flags().BoolVar(&r.Unchecked, "unchecked", false,
+		"do not check that the images and artifacts still exist, and stop working tasks without checking other systems")
 	c.Flags().BoolVar(&plan, "plan", false, "only show what would change")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().StringVar(&key, "idempotency-key", "",

@@ -195,6 +195,7 @@ both. --incremental replaces one instance after the other.` + bulkHelp,
 		}),
 	}
 	c.Flags().BoolVar(&r.Incremental, "incremental", false, "one instance after the other")
+	addUncheckedFlag(c, &r.Unchecked)
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before bouncing several services")
 	notes.add(c)
 	wait.add(c)
@@ -236,7 +237,7 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 }
 
 // restartJob offers to bounce a service. A script must say `bounce`, since it may have lost the instance by mistake.
-func restartJob(ctx context.Context, a *app, c *client.Client, job, reason string) error {
+func restartJob(ctx context.Context, a *app, c *client.Client, job string, r api.BounceRequest) error {
 	j, err := c.Job(ctx, job)
 	if err != nil || j.Kind != api.KindService || !a.canAsk() {
 		return wholeJobError(ctx, c, job, "name one of its instances, JOB/0; `perigee bounce JOB` replaces all",
@@ -245,12 +246,12 @@ func restartJob(ctx context.Context, a *app, c *client.Client, job, reason strin
 	if _, err := a.confirmJob(ctx, c, j, "Restart all instances of "+job+", as `perigee bounce` does?"); err != nil {
 		return err
 	}
-	return bounceJob(ctx, a.output, c, job, api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}},
-		waitFlags{wait: true})
+	return bounceJob(ctx, a.output, c, job, r, waitFlags{wait: true})
 }
 
 func restartCommand(a *app) *cobra.Command {
 	var reason string
+	var unchecked bool
 	c := &cobra.Command{
 		Use: "restart JOB/INSTANCE", Short: "Replace the task of one instance, or end its backoff",
 		Args: cobra.ExactArgs(1),
@@ -268,11 +269,16 @@ On a terminal, the name of a service restarts all its instances, as "perigee bou
 			n, instance := t.instance()
 			switch {
 			case t.job != "" && t.rest == "":
-				return restartJob(cmd.Context(), a, c, t.job, reason)
+				return restartJob(cmd.Context(), a, c, t.job,
+					api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}, Unchecked: unchecked})
 			case !instance:
 				return usageErrorf("%q is not an instance: write it as team/stage/name/0", args[0])
 			}
-			w, err := c.RestartInstance(cmd.Context(), t.job, n, reason, client.WriteOptions{})
+			restart := c.RestartInstance
+			if unchecked {
+				restart = c.RestartInstanceUnchecked
+			}
+			w, err := restart(cmd.Context(), t.job, n, reason, client.WriteOptions{})
 			if err != nil {
 				return err
 			}
@@ -281,5 +287,6 @@ On a terminal, the name of a service restarts all its instances, as "perigee bou
 		}),
 	}
 	c.Flags().StringVar(&reason, "reason", "", "reason, stored with the task")
+	addUncheckedFlag(c, &unchecked)
 	return c
 }

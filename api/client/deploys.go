@@ -56,8 +56,7 @@ func (c *Client) Bounce(
 func (c *Client) RestartInstance(
 	ctx context.Context, job string, instance int, reason string, o WriteOptions,
 ) (*api.Written, error) {
-	return c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job,
-		rest: "/instances/" + strconv.Itoa(instance) + "/restart", body: api.SteerRequest{Reason: reason}}, o)
+	return c.restartInstance(ctx, job, instance, api.ProceedRequest{Reason: reason}, o)
 }
 
 // PauseDeploy pauses a deploy until it is resumed. Here and in the methods below, number 0 is the deploy

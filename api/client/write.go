@@ -151,6 +151,8 @@ type PutOptions struct {
 	Create bool
 	// Replace supersedes a deploy in progress. Without it, such a deploy makes PutJob fail.
 	Replace bool
+	// Unchecked stops working tasks even if a system that their replacements need is down.
+	Unchecked bool
 	// Message is stored with the deploy.
 	Message string
 }
@@ -171,6 +173,9 @@ func (c *Client) PutJob(ctx context.Context, spec *api.Spec, o PutOptions) (*api
 	}
 	if o.Replace {
 		r.query.Set("replace", "true")
+	}
+	if o.Unchecked {
+		r.query.Set("unchecked", "true")
 	}
 	setParam(r.query, "message", o.Message)
 	return c.write(ctx, r, o.WriteOptions)

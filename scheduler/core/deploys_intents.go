@@ -165,6 +165,9 @@ func (ds *deploys) submitRollback(j *job, op RollBack, by string) (Result, *Erro
 	if err != nil {
 		return Result{}, err
 	}
+	if op.Unchecked {
+		ds.uncheckRollout(j)
+	}
 	next := ds.nextIntent(key, intent.Rollback, by)
 	if reversesDeploy := r != nil && !result.Began; reversesDeploy {
 		if g := ds.groupDeploying(r.deploy); g != nil { // it fails the group, like a cancel

@@ -27,7 +27,7 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 		op.Message = "bounce"
 	}
 	result := ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_BOUNCE, op.Notes, actor,
-		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental})
+		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental, Unchecked: op.Unchecked})
 	if r, n := j.rollout, int(j.rec.Instances); r != nil && r.policy.StopFirst && !op.Incremental && n > 1 {
 		if _, unavailable := r.policy.MoveLimits(n, n, 0); unavailable >= n {
 			result.Warnings = append(result.Warnings, "all instances stop at once, because of update.stop_first: "+
@@ -56,6 +56,9 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 	if j.rec.Paused {
 		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
 	}
+	if op.Unchecked && ds.uncheckPendingStop(j.slot(op.Instance)) {
+		return Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy, Changed: true}, nil
+	}
 	t := j.slot(op.Instance).toRestart()
 	if t == nil {
 		return Result{}, conflict("instance %d of %s has no task to restart now", op.Instance, j.rec.Key)
@@ -78,6 +81,7 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 		ds.offers.enqueue(t)
 	default:
 		ds.markForRestart(t)
+		ds.editTask(t).UncheckedRestart = op.Unchecked
 		ds.touch(j)
 	}
 	ds.emitTask(t, "task.restart_asked", message, "")

@@ -83,7 +83,10 @@ func (gs *groups) changeMember(g *deployGroup, action group.Action) {
 			gs.beginRollback(g, fmt.Sprintf("%s could not be deployed: %s", m.Job, err.Detail))
 		}
 	case group.Skip:
-		m.Began = true
+		if g.rec.Unchecked {
+		gs.uncheckRollout(j)
+	}
+	m.Began = true
 		m.Deploy = 0
 		dropSpec(m)
 	case group.Cancel:

@@ -21,7 +21,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	}
 	op.Jobs, _ = admit.DeployOrder(gs.deploys.admission, op.Jobs)
 	rec := &record.Group{State: deployInProgress, Author: cmp.Or(op.Author, actor), Message: op.Message,
-		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Actor: actor}
+		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Unchecked: op.Unchecked, Actor: actor}
 	for _, job := range op.Jobs {
 		rec.Members = append(rec.Members, memberOf(job))
 	}

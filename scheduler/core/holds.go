@@ -25,7 +25,7 @@ func (h *holds) hold(op HoldAgents, actor string) (Result, *Error) {
 	}
 	template := &record.Hold{Drain: op.Drain || op.Decommission, Decommission: op.Decommission, Reason: op.Reason,
 		By: actor, At: h.now,
-		Until: op.Until, Patience: op.DrainTimeout}
+		Until: op.Until, Patience: op.DrainTimeout, Unchecked: op.Unchecked}
 	if op.Batch > 0 {
 		template.List, template.Batch, template.Waits = h.nextID(), uint32(op.Batch), true
 		if op.Until != 0 {
@@ -126,6 +126,7 @@ func isRepeatedHold(template, before *record.Hold) bool {
 // inheritHold copies the fields that a repeated request leaves unset from the previous hold.
 func inheritHold(rec, before *record.Hold) {
 	rec.Reason, rec.Area = cmp.Or(rec.Reason, before.Reason), cmp.Or(rec.Area, before.Area)
+	rec.Unchecked = rec.Unchecked || before.Unchecked
 	if rec.Until == 0 && rec.Lasts == 0 {
 		rec.Until, rec.Lasts = before.Until, before.Lasts
 	}
@@ -174,6 +175,7 @@ func (h *holds) apply(m *hostHold) {
 	h.placer.Hold(rec.Host, BarReason(rec))
 	h.placer.SetLastResort(rec.Host, rec.Waits)
 	h.placer.SetRetired(rec.Host, rec.Decommission)
+	h.services.setUncheckedDrain(rec.Host, rec.Unchecked)
 	if !rec.Drain || rec.Waits {
 		h.placer.SetDrainStage(rec.Host, placement.NotDraining)
 	} else if rec.DrainedAt != 0 {
@@ -268,6 +270,7 @@ func (h *holds) end(m *hostHold, reason string) {
 	h.placer.Hold(rec.Host, "")
 	h.placer.SetLastResort(rec.Host, false)
 	h.placer.SetRetired(rec.Host, false)
+	h.services.setUncheckedDrain(rec.Host, false)
 	h.placer.SetDrainStage(rec.Host, placement.NotDraining)
 	h.emit(&record.Event{Type: "agent.activated", Agent: rec.Agent, Host: rec.Host, Message: reason})
 	h.cancelMoves(m)

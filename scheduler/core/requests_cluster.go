@@ -18,6 +18,7 @@ type HoldAgents struct {
 	Reason       string
 	Until        int64 // when it ends by itself, Unix ms; 0: never
 	DrainTimeout int64 // ms after which a drain stops the remaining tasks; 0: never
+	Unchecked    bool  // the stops of a drain go without a preflight
 }
 
 func (HoldAgents) cost() int { return 1 }
@@ -33,6 +34,9 @@ func (op HoldAgents) apply(rq *requests) (Result, *Error) {
 	}
 	if op.Batch != 0 {
 		rq.note("batch", op.Batch)
+	}
+	if op.Unchecked {
+		rq.note("unchecked", true)
 	}
 	op.Until = rq.stepTime(op.Until)
 	return rq.holds.hold(op, rq.actor)

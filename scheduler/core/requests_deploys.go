@@ -19,6 +19,8 @@ type PutJob struct {
 	Supersede bool
 	// Resume resumes a paused job. It is paused again if the deploy fails.
 	Resume bool
+	// Unchecked lets its stops go without a preflight.
+	Unchecked bool
 	DeployPools
 	// BasedOn makes it a delayed write; see package intent.
 	BasedOn *uint64
@@ -40,7 +42,11 @@ func (op PutJob) subject(rq *requests) subject {
 }
 
 func (op PutJob) apply(rq *requests) (Result, *Error) {
-	return rq.deploys.submitJob(op, cmp.Or(op.Author, rq.actor))
+	result, err := rq.deploys.submitJob(op, cmp.Or(op.Author, rq.actor))
+	if err == nil && op.Unchecked {
+		rq.uncheckRollout(rq.jobByKey[op.Job.Key()])
+	}
+	return result, err
 }
 
 // Notes describe a deploy for people.
@@ -58,6 +64,8 @@ type RollBack struct {
 	IfMatch *uint64
 	Notes
 	Supersede bool
+	// Unchecked lets its stops go without a preflight.
+	Unchecked bool
 	// Resolved has the spec of deploy To with fresh lookups. If it is nil, the stored lookups are used.
 	Resolved *admit.Job
 	// BasedOn makes it a delayed write; see package intent.
@@ -83,6 +91,8 @@ type Bounce struct {
 	Incremental bool
 	IfMatch     *uint64
 	Notes
+	// Unchecked lets its stops go without a preflight.
+	Unchecked bool
 }
 
 func (Bounce) cost() int                       { return 1 }
@@ -101,6 +111,8 @@ type RestartInstance struct {
 	Job      string
 	Instance uint32
 	Reason   string
+	// Unchecked lets the stop go without a preflight.
+	Unchecked bool
 }
 
 func (RestartInstance) cost() int { return 1 }
@@ -132,6 +144,8 @@ type SteerDeploy struct {
 	Reason string
 	Full   bool   // for SteerPromote: skip the conditions of all remaining steps
 	Step   uint32 // for SteerPromote: the step that the user has seen, from 1; 0: any
+	// Unchecked, for SteerResume, lets the remaining stops go without a preflight.
+	Unchecked bool
 }
 
 func (SteerDeploy) cost() int                       { return 1 }
@@ -162,6 +176,8 @@ type PutGroup struct {
 	Jobs []*admit.Job
 	Notes
 	Supersede bool
+	// Unchecked lets its stops go without a preflight.
+	Unchecked bool
 	DeployPools
 	// BasedOn makes it a delayed write for these jobs; see package intent.
 	BasedOn map[string]uint64

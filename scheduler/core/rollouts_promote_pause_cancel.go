@@ -39,6 +39,11 @@ func (ro *rollouts) steer(j *job, op SteerDeploy, actor string) (Result, *Error)
 
 func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed bool, err *Error) {
 	number := r.deploy.rec.Number
+	if op.Unchecked {
+		if changed = ro.uncheckRollout(r.job); !r.rec.Paused {
+			return changed, nil
+		}
+	}
 	if r.rec.Phase == phaseRollingBack {
 		return false, conflict("deploy %d of %s is already rolling back to deploy %d: "+
 			"wait for it, or supersede it with another deploy (--replace)", number, r.job.rec.Key, r.rec.Back)

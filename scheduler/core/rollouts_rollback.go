@@ -70,6 +70,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	rec := ro.editRollout(r)
 	rec.Outcome, rec.Cause = outcome, cause
 	rec.Paused, rec.PauseReason = false, ""
+	rec.Unchecked = false // the user has accepted the risk of other stops
 	rec.StepAt, rec.ProgressAt, rec.MaxStable, rec.StableAt = ro.now, ro.now, 0, 0
 	ro.editJob(j).Deploy = rec.Back
 	j.rec.Stable = rec.Back

@@ -132,6 +132,7 @@ func (sv *services) cancelReplace(t *task) {
 	rec := sv.editTask(t)
 	rec.Replace, rec.Moves = false, false
 	rec.MustRestart, rec.ReplaceWait = false, nil
+	rec.UncheckedRestart = false
 }
 
 // startInstance creates the next task of an instance, unless that has to wait for a later step.

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -44,7 +45,7 @@ func (op ReportPreflight) apply(rq *requests) (Result, *Error) {
 // where it would start, or "" for old's own.
 func (sv *services) checkDependencies(old *task, next *class, agent string) reconcile.Verdict {
 	j := old.job
-	if !old.isEstablished() {
+	if !old.isEstablished() || sv.isUnchecked(old, next) {
 		return reconcile.Verdict{}
 	}
 	stop := preflight.Stop{
@@ -61,7 +62,8 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 		isDeployAtFault = j.rollout != nil && j.rollout.triesOtherBalancerSettings()
 	}
 	if problem != "" {
-		obstacle := "its new task could not take over: " + problem
+		obstacle := fmt.Sprintf("its new task could not take over: %s. To stop the old task anyway, run `%s`",
+			problem, uncheckCommand(old, next))
 		if failsAtDeadline := isDeployAtFault && j.rollout != nil; !failsAtDeadline {
 			j.dependencyWait = cmp.Or(j.dependencyWait, describeRefusal(old, obstacle))
 		}

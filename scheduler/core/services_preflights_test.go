@@ -12,6 +12,8 @@ import (
 
 const behindBalancer = `"ports":["http"],"balancer":{"groups":["main"],"path":"/shop"}`
 
+const usingVault = `"secrets":{"TOKEN":{"from":"vault:secret/web/api#token"}}`
+
 // dependentCluster is a cluster with a registry and a load balancer.
 type dependentCluster struct {
 	*cluster
@@ -35,6 +37,9 @@ func withOtherSystems(base *cluster) *dependentCluster {
 	}
 	return c
 }
+
+// fail makes every check report an outage.
+func (c *dependentCluster) fail(problem string) { c.result.Problem = problem }
 
 // elapse lets minutes pass on agents that run images.
 func (c *dependentCluster) elapse(minutes int64) {

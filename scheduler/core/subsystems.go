@@ -242,6 +242,8 @@ type services struct {
 	offers *offers
 
 	snapshot snapshot
+	// uncheckedDrains has the hosts whose drains need no preflights.
+	uncheckedDrains map[string]bool
 
 	scanStep  uint64 // the last one that checked a stop
 	scanLimit int    // of Placer.Visits for such checks in that step

@@ -47,7 +47,7 @@ func (s agentHandlers) holdAgents(
 	}
 	op := core.HoldAgents{Hosts: selected.hostsOutsideAreas(), Areas: selected.areas, Drain: state == api.AgentDraining,
 		Decommission: state == api.AgentDecommissioned,
-		Batch:        in.Batch, Reason: in.Reason, DrainTimeout: in.Deadline.Millis()}
+		Batch:        in.Batch, Reason: in.Reason, DrainTimeout: in.Deadline.Millis(), Unchecked: in.Unchecked}
 	op.Until, err = expiryAfter("body.for", in.For)
 	if err != nil {
 		return nil, err
@@ -58,6 +58,8 @@ func (s agentHandlers) holdAgents(
 	switch {
 	case state == api.AgentFrozen && in.Deadline != 0:
 		return nil, invalidInput("body.deadline", in.Deadline, "does not apply: tasks on a frozen agent keep running")
+	case state == api.AgentFrozen && in.Unchecked:
+		return nil, invalidInput("body.unchecked", true, "does not apply: tasks on a frozen agent keep running")
 	case state == api.AgentFrozen && in.Batch != 0:
 		return nil, invalidInput("body.batch", in.Batch, "does not apply: agents are frozen immediately")
 	case state == api.AgentDecommissioned && in.For != 0:

@@ -88,7 +88,7 @@ func (s deployHandlers) startDeploy(
 	}
 	out, err := s.writeDeploy(ctx, core.PutJob{
 		Job: job, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
-		DeployPools: pools, BasedOn: body.BasedOn,
+		DeployPools: pools, BasedOn: body.BasedOn, Unchecked: body.Unchecked,
 	})
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
@@ -101,11 +101,11 @@ func (s deployHandlers) rollBack(
 ) (_ *opResponse[api.WrittenDeploy], err error) {
 	op := core.RollBack{
 		Job: in.key(), To: body.To, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace,
-		BasedOn: body.BasedOn,
+		BasedOn: body.BasedOn, Unchecked: body.Unchecked,
 	}
 	var warnings []string
 	if v := s.Scheduler.View(); !isRetry(ctx, v) {
-		if warnings, err = s.resolver.Rollback(ctx, v, &op, body.Unchecked); err != nil {
+		if warnings, err = s.resolver.Rollback(ctx, v, &op); err != nil {
 			return nil, err
 		}
 		if body.To == 0 {
@@ -151,6 +151,7 @@ func (s deployHandlers) bounce(
 ) (*opResponse[api.WrittenDeploy], error) {
 	return s.writeRedeploy(ctx, core.Bounce{
 		Job: in.key(), Incremental: body.Incremental, IfMatch: in.revision, Notes: notesOf(body.DeployNotes),
+		Unchecked: body.Unchecked,
 	})
 }
 
@@ -160,13 +161,15 @@ type restartInput struct {
 }
 
 func (s deployHandlers) restartInstance(
-	ctx context.Context, in *restartInput, body *api.SteerRequest,
+	ctx context.Context, in *restartInput, body *api.ProceedRequest,
 ) (*opResponse[api.Written], error) {
 	n, err := strconv.ParseUint(in.Instance, 10, 32)
 	if err != nil {
 		return nil, invalidInput("path.instance", in.Instance, "is not an instance: they are numbered from 0")
 	}
-	return s.executeJobWrite(ctx, core.RestartInstance{Job: in.key(), Instance: uint32(n), Reason: body.Reason})
+	return s.executeJobWrite(ctx, core.RestartInstance{
+		Job: in.key(), Instance: uint32(n), Reason: body.Reason, Unchecked: body.Unchecked,
+	})
 }
 
 // steer returns the handler of an action on a deploy.
@@ -180,6 +183,18 @@ func (s deployHandlers) steer(
 		}
 		return s.writeDeploy(ctx, core.SteerDeploy{Job: in.key(), Number: number, Action: action, Reason: body.Reason})
 	}
+}
+
+func (s deployHandlers) resume(
+	ctx context.Context, in *DeployPath, body *api.ProceedRequest,
+) (*opResponse[api.WrittenDeploy], error) {
+	number, err := in.number()
+	if err != nil {
+		return nil, err
+	}
+	return s.writeDeploy(ctx, core.SteerDeploy{
+		Job: in.key(), Number: number, Action: core.SteerResume, Reason: body.Reason, Unchecked: body.Unchecked,
+	})
 }
 
 func (s deployHandlers) promote(
@@ -225,7 +240,7 @@ func (s deployHandlers) redeploy(
 	}
 	out, err := s.writeRedeploy(ctx, core.PutJob{
 		Job: job, RedeployOf: number, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace,
-		BasedOn: cmp.Or(body.BasedOn, new(v.IntentRevision(r.Key))),
+		BasedOn: cmp.Or(body.BasedOn, new(v.IntentRevision(r.Key))), Unchecked: body.Unchecked,
 	})
 	if err != nil {
 		return nil, err

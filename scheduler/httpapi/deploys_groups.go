@@ -146,7 +146,7 @@ func (s groupHandlers) startGroup(
 	before := s.Scheduler.View()
 	out, err := s.writeGroup(ctx, core.PutGroup{
 		Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, DeployPools: pools,
-		BasedOn: body.BasedOn,
+		BasedOn: body.BasedOn, Unchecked: body.Unchecked,
 	})
 	if err != nil {
 		return nil, err

@@ -159,6 +159,7 @@ type putJobInput struct {
 	Match
 	IfNoneMatch string `header:"If-None-Match" enum:"*" doc:"With *, create the job, and fail if it exists"`
 	Replace     bool   `query:"replace" doc:"Supersede a deploy in progress; otherwise the request fails"`
+	Unchecked   bool   `query:"unchecked" doc:"Stop working tasks even if a system that their replacements need is down"`
 	Message     string `query:"message" maxLength:"1024" doc:"Message that is kept with the deploy"`
 }
 
@@ -178,7 +179,7 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	out, err := s.executeJobWrite(ctx, core.PutJob{
 		Job: job, IfMatch: in.revision, Create: in.IfNoneMatch != "",
 		Notes:     core.Notes{Author: writeRequestOf(ctx).actor, Message: in.Message},
-		Supersede: in.Replace,
+		Supersede: in.Replace, Unchecked: in.Unchecked,
 	})
 	if err != nil {
 		return nil, err

@@ -129,7 +129,9 @@ func (r routes) deploys() {
 			perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.steer(action))
 	}
 	steer("pause", "Pause a deploy", core.SteerPause)
-	steer("resume", "Resume a paused deploy", core.SteerResume)
+	write(r, operation{id: "resume-deploy", route: "POST " + deployPath + "/resume", summary: "Resume a paused deploy",
+		description: "With `unchecked`, it also continues a deploy, bounce or rollback that waits for another system.",
+		perm:        deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.resume)
 	steer("cancel", "Cancel a deploy and return its instances to the earlier spec", core.SteerCancel)
 	steer("pulse", "Confirm that a deploy with `update.pulse` may continue", core.SteerPulse)
 	write(r, operation{id: "promote-deploy", route: "POST " + deployPath + "/promote",
@@ -137,10 +139,9 @@ func (r routes) deploys() {
 		perm:    deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.promote)
 	write(r, operation{id: "roll-back", route: "POST " + jobPath + "/rollback",
 		summary: "Roll back to the spec of an earlier deploy",
-		description: "Without `to`, undoes the deploy in progress, if there is one. Checks the image, and " +
-			"artifacts at http and https URLs, first: if one is missing, or its server does not respond, " +
-			"nothing changes and the status is 409. `unchecked` skips that check. Only agents can check other " +
-			"artifacts, so those get a warning.",
+		description: "Without `to`, undoes the deploy in progress, if there is one. Checks the images and " +
+			"artifacts first: if one is gone, or is refused where a scheduler has succeeded before, nothing " +
+			"changes and the status is 409. `unchecked` skips that check. Other failures of the check get a warning.",
 		perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true,
 		extraStatuses: []int{http.StatusCreated}}, deploys.rollBack)
 	write(r, operation{id: "redeploy-job", route: "POST " + jobPath + "/redeploy",

@@ -347,10 +347,11 @@ type Hold struct {
 	Planned      bool   `protobuf:"varint,15,opt,name=planned,proto3" json:"planned,omitempty"` // follows from maintenance planned in Mesos
 	// When the machine lost its agent, if the hold is to be deleted after that; 0 while it has one.
 	GoneAt        int64  `protobuf:"varint,16,opt,name=gone_at,proto3" json:"gone_at,omitempty"`
-	Patience      int64  `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"`  // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
-	Lasts         int64  `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`        // time from its turn to its end, in ms; 0 if until is set or it never ends
-	Awaits        string `protobuf:"bytes,19,opt,name=awaits,proto3" json:"awaits,omitempty"`       // a job whose instances that cannot move keep the drain from beginning or ending
-	Suspended     *Hold  `protobuf:"bytes,20,opt,name=suspended,proto3" json:"suspended,omitempty"` // a user's hold that applies again after this drain
+	Patience      int64  `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"`   // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
+	Lasts         int64  `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`         // time from its turn to its end, in ms; 0 if until is set or it never ends
+	Awaits        string `protobuf:"bytes,19,opt,name=awaits,proto3" json:"awaits,omitempty"`        // a job whose instances that cannot move keep the drain from beginning or ending
+	Unchecked     bool   `protobuf:"varint,21,opt,name=unchecked,proto3" json:"unchecked,omitempty"` // the stops of its drain wait for no preflight
+	Suspended     *Hold  `protobuf:"bytes,20,opt,name=suspended,proto3" json:"suspended,omitempty"`  // a user's hold that applies again after this drain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -518,6 +519,13 @@ func (x *Hold) GetAwaits() string {
 	return ""
 }
 
+func (x *Hold) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
+}
+
 func (x *Hold) GetSuspended() *Hold {
 	if x != nil {
 		return x.Suspended
@@ -617,7 +625,7 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\tSuspicion\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1a\n" +
-	"\bevidence\x18\x03 \x01(\tR\bevidence\"\xfd\x03\n" +
+	"\bevidence\x18\x03 \x01(\tR\bevidence\"\x9b\x04\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
 	"\x05agent\x18\t \x01(\tR\x05agent\x12\x14\n" +
@@ -640,7 +648,8 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\agone_at\x18\x10 \x01(\x03R\agone_at\x12\x1a\n" +
 	"\bpatience\x18\x11 \x01(\x03R\bpatience\x12\x14\n" +
 	"\x05lasts\x18\x12 \x01(\x03R\x05lasts\x12\x16\n" +
-	"\x06awaits\x18\x13 \x01(\tR\x06awaits\x125\n" +
+	"\x06awaits\x18\x13 \x01(\tR\x06awaits\x12\x1c\n" +
+	"\tunchecked\x18\x15 \x01(\bR\tunchecked\x125\n" +
 	"\tsuspended\x18\x14 \x01(\v2\x17.perigee.record.v1.HoldR\tsuspended\"c\n" +
 	"\bAreaHold\x12\x12\n" +
 	"\x04area\x18\x01 \x01(\tR\x04area\x12+\n" +

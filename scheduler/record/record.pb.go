@@ -1171,6 +1171,7 @@ type Job struct {
 	RejectedSecrets map[string]*RejectedSecret  `protobuf:"bytes,160,rep,name=rejected_secrets,proto3" json:"rejected_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the names of the secrets
 	SecretWait      string                      `protobuf:"bytes,161,opt,name=secret_wait,proto3" json:"secret_wait,omitempty"`                                                                                     // why a new version of a secret waits for a person; "" if none does
 	Sources         []*SourceCheck              `protobuf:"bytes,180,rep,name=sources,proto3" json:"sources,omitempty"`                                                                                             // of its current deploys, including those of a workflow's tasks
+	ReadableStores  []uint64                    `protobuf:"fixed64,181,rep,packed,name=readable_stores,proto3" json:"readable_stores,omitempty"`                                                                    // hashes of the servers from which a scheduler has read its artifacts
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1509,6 +1510,13 @@ func (x *Job) GetSecretWait() string {
 func (x *Job) GetSources() []*SourceCheck {
 	if x != nil {
 		return x.Sources
+	}
+	return nil
+}
+
+func (x *Job) GetReadableStores() []uint64 {
+	if x != nil {
+		return x.ReadableStores
 	}
 	return nil
 }
@@ -2795,6 +2803,7 @@ type Rollout struct {
 	SidecarsProven bool            `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
 	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
 	OldIsDown      bool            `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
+	Unchecked      bool            `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"`             // a user has asked that its stops wait for no preflight
 	SkipsStandby   bool            `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
 	Announced      bool            `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place with announce.wait: its ServerSet has been written
 	unknownFields  protoimpl.UnknownFields
@@ -3181,6 +3190,13 @@ func (x *Rollout) GetOldIsDown() bool {
 	return false
 }
 
+func (x *Rollout) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
+}
+
 func (x *Rollout) GetSkipsStandby() bool {
 	if x != nil {
 		return x.SkipsStandby
@@ -3208,6 +3224,7 @@ type Group struct {
 	CreatedAt     int64                  `protobuf:"varint,8,opt,name=created_at,proto3" json:"created_at,omitempty"`
 	EndedAt       int64                  `protobuf:"varint,9,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
 	Replace       bool                   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
+	Unchecked     bool                   `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"` // for the rollouts of its members
 	Actor         string                 `protobuf:"bytes,11,opt,name=actor,proto3" json:"actor,omitempty"`
 	FailedJob     string                 `protobuf:"bytes,170,opt,name=failed_job,proto3" json:"failed_job,omitempty"` // the member that has failed the group; "" if none has
 	Resolved      bool                   `protobuf:"varint,171,opt,name=resolved,proto3" json:"resolved,omitempty"`    // something was submitted for a member after the group had failed
@@ -3313,6 +3330,13 @@ func (x *Group) GetEndedAt() int64 {
 func (x *Group) GetReplace() bool {
 	if x != nil {
 		return x.Replace
+	}
+	return false
+}
+
+func (x *Group) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
 	}
 	return false
 }
@@ -4932,41 +4956,42 @@ type Task struct {
 	ReadyAt    int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
 	EndedAt    int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
 	// When its instance last stopped serving, or began to crash-loop. A replacement inherits it; see UnreadySince.
-	UnreadyAt       int64   `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
-	Restarts        uint32  `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
-	QuickFailures   uint32  `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
-	ExitCode        int32   `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
-	Successes       uint32  `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
-	Priority        int32   `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
-	Fault           Fault   `protobuf:"varint,113,opt,name=fault,proto3,enum=perigee.record.v1.Fault" json:"fault,omitempty"`
-	Exited          bool    `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                          // exit_code is valid even if it is 0; see ExitStatus
-	Healthy         bool    `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                         // its checks allow it to serve: Mesos's healthy field, as last reported
-	HasHealth       bool    `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`                   // a health report was received
-	Ready           bool    `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                             // serves: has passed its readiness criteria since it started
-	Withdrawn       bool    `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                     // removed from the job's endpoints before a KILL
-	Started         bool    `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                         // our executor has reported something
-	Infrastructure  bool    `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`           // ended by the cluster, so the failure does not count
-	Replace         bool    `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                         // to be replaced by a similar task that starts before this one stops
-	MustRestart     bool    `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`               // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	OnlyTask        bool    `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                    // created during a deploy or rollback as the only task of its instance
-	Overlapped      bool    `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`                  // it is stopping, and another task of its instance has overlapped with it
-	Unchecked       bool    `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                     // an earlier version started it while the job ignored health checks, so it has none
-	AnswersPings    bool    `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`            // its executor has said so in a report
-	SkipHealthUntil int64   `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"`     // of the api.HealthSkip that its executor has
-	Moves           bool    `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                             // replace is for rebalancing its service, and requires capacity for both tasks
-	Proven          bool    `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                           // can serve, but is ready only after being announced or confirmed by the load balancer
-	Docker          bool    `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                           // launched with the Docker containerizer
-	ServesExec      bool    `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`                 // its executor runs the commands of `perigee exec`; without this, only one in Docker does
-	ChecksReadiness bool    `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`       // launched with a readiness check
-	Cached          bool    `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                           // none of its artifacts had to be downloaded
-	AgentLimited    bool    `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`             // artifact_reason lies with the agent, and not with the task
-	SlowPex         bool    `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                       // a PEX file among its artifacts runs pex's bootstrap code at each start
-	Sized           bool    `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                             // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
-	TokensOverdue   bool    `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`          // its executor has stopped renewing its identity tokens
-	FollowsLoss     bool    `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`              // the last attempt was ended by the cluster
-	RepeatsTurn     bool    `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`              // the last attempt began to run after its deploy's last progress
-	TrustDigest     uint32  `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`             // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
-	ExecutorVersion *string `protobuf:"bytes,220,opt,name=executor_version,proto3,oneof" json:"executor_version,omitempty"` // "PROTOCOL VERSION"; see ExecutorRelease. A message would cost an allocation
+	UnreadyAt        int64   `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
+	Restarts         uint32  `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
+	QuickFailures    uint32  `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
+	ExitCode         int32   `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
+	Successes        uint32  `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
+	Priority         int32   `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
+	Fault            Fault   `protobuf:"varint,113,opt,name=fault,proto3,enum=perigee.record.v1.Fault" json:"fault,omitempty"`
+	Exited           bool    `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                          // exit_code is valid even if it is 0; see ExitStatus
+	Healthy          bool    `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                         // its checks allow it to serve: Mesos's healthy field, as last reported
+	HasHealth        bool    `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`                   // a health report was received
+	Ready            bool    `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                             // serves: has passed its readiness criteria since it started
+	Withdrawn        bool    `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                     // removed from the job's endpoints before a KILL
+	Started          bool    `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                         // our executor has reported something
+	Infrastructure   bool    `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`           // ended by the cluster, so the failure does not count
+	Replace          bool    `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                         // to be replaced by a similar task that starts before this one stops
+	MustRestart      bool    `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`               // replace is not only for a drain or rebalance, so the end of one does not cancel it
+	UncheckedRestart bool    `protobuf:"varint,190,opt,name=unchecked_restart,proto3" json:"unchecked_restart,omitempty"`    // a user has asked that its stop wait for no preflight
+	OnlyTask         bool    `protobuf:"varint,100,opt,name=only_task,proto3" json:"only_task,omitempty"`                    // created during a deploy or rollback as the only task of its instance
+	Overlapped       bool    `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`                  // it is stopping, and another task of its instance has overlapped with it
+	Unchecked        bool    `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                     // an earlier version started it while the job ignored health checks, so it has none
+	AnswersPings     bool    `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`            // its executor has said so in a report
+	SkipHealthUntil  int64   `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"`     // of the api.HealthSkip that its executor has
+	Moves            bool    `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                             // replace is for rebalancing its service, and requires capacity for both tasks
+	Proven           bool    `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                           // can serve, but is ready only after being announced or confirmed by the load balancer
+	Docker           bool    `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                           // launched with the Docker containerizer
+	ServesExec       bool    `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`                 // its executor runs the commands of `perigee exec`; without this, only one in Docker does
+	ChecksReadiness  bool    `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`       // launched with a readiness check
+	Cached           bool    `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                           // none of its artifacts had to be downloaded
+	AgentLimited     bool    `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`             // artifact_reason lies with the agent, and not with the task
+	SlowPex          bool    `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                       // a PEX file among its artifacts runs pex's bootstrap code at each start
+	Sized            bool    `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                             // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
+	TokensOverdue    bool    `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`          // its executor has stopped renewing its identity tokens
+	FollowsLoss      bool    `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`              // the last attempt was ended by the cluster
+	RepeatsTurn      bool    `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`              // the last attempt began to run after its deploy's last progress
+	TrustDigest      uint32  `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`             // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
+	ExecutorVersion  *string `protobuf:"bytes,220,opt,name=executor_version,proto3,oneof" json:"executor_version,omitempty"` // "PROTOCOL VERSION"; see ExecutorRelease. A message would cost an allocation
 	// Its PERIGEE_API, if it has identity.api. If an earlier version has launched it: each value that this may have.
 	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
 	LostApiUrl    *string  `protobuf:"bytes,131,opt,name=lost_api_url,proto3,oneof" json:"lost_api_url,omitempty"` // one of api_urls that no longer belongs to the cluster
@@ -5286,6 +5311,13 @@ func (x *Task) GetReplace() bool {
 func (x *Task) GetMustRestart() bool {
 	if x != nil {
 		return x.MustRestart
+	}
+	return false
+}
+
+func (x *Task) GetUncheckedRestart() bool {
+	if x != nil {
+		return x.UncheckedRestart
 	}
 	return false
 }
@@ -6507,7 +6539,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xb4\x0f\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xdf\x0f\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -6557,7 +6589,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06intent\x18\x96\x01 \x01(\v2\x19.perigee.record.v1.IntentR\x06intent\x12X\n" +
 	"\x10rejected_secrets\x18\xa0\x01 \x03(\v2+.perigee.record.v1.Job.RejectedSecretsEntryR\x10rejected_secrets\x12!\n" +
 	"\vsecret_wait\x18\xa1\x01 \x01(\tR\vsecret_wait\x129\n" +
-	"\asources\x18\xb4\x01 \x03(\v2\x1e.perigee.record.v1.SourceCheckR\asources\x1af\n" +
+	"\asources\x18\xb4\x01 \x03(\v2\x1e.perigee.record.v1.SourceCheckR\asources\x12)\n" +
+	"\x0freadable_stores\x18\xb5\x01 \x03(\x06R\x0freadable_stores\x1af\n" +
 	"\x14FailingSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01\x1ae\n" +
@@ -6688,7 +6721,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf8\x10\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x97\x11\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -6748,7 +6781,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fbarred_hosts\x18f \x03(\tR\fbarred_hosts\x12(\n" +
 	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12&\n" +
 	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x12 \n" +
-	"\vold_is_down\x18x \x01(\bR\vold_is_down\x12$\n" +
+	"\vold_is_down\x18x \x01(\bR\vold_is_down\x12\x1d\n" +
+	"\tunchecked\x18\xb5\x01 \x01(\bR\tunchecked\x12$\n" +
 	"\rskips_standby\x18y \x01(\bR\rskips_standby\x12\x1c\n" +
 	"\tannounced\x18z \x01(\bR\tannounced\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
@@ -6760,7 +6794,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
-	"\x10_instances_after\"\xa4\x04\n" +
+	"\x10_instances_after\"\xc3\x04\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -6774,7 +6808,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"created_at\x12\x1a\n" +
 	"\bended_at\x18\t \x01(\x03R\bended_at\x12\x18\n" +
 	"\areplace\x18\n" +
-	" \x01(\bR\areplace\x12\x14\n" +
+	" \x01(\bR\areplace\x12\x1d\n" +
+	"\tunchecked\x18\xb5\x01 \x01(\bR\tunchecked\x12\x14\n" +
 	"\x05actor\x18\v \x01(\tR\x05actor\x12\x1f\n" +
 	"\n" +
 	"failed_job\x18\xaa\x01 \x01(\tR\n" +
@@ -6969,7 +7004,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xe1\x1a\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x90\x1b\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -7015,7 +7050,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\astarted\x18\x1e \x01(\bR\astarted\x12&\n" +
 	"\x0einfrastructure\x18\x1f \x01(\bR\x0einfrastructure\x12\x18\n" +
 	"\areplace\x18* \x01(\bR\areplace\x12\"\n" +
-	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x1c\n" +
+	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12-\n" +
+	"\x11unchecked_restart\x18\xbe\x01 \x01(\bR\x11unchecked_restart\x12\x1c\n" +
 	"\tonly_task\x18d \x01(\bR\tonly_task\x12\x1f\n" +
 	"\n" +
 	"overlapped\x18\xb4\x01 \x01(\bR\n" +

@@ -17,12 +17,10 @@ import (
 
 // This file resolves the specs of earlier deploys, for rollbacks and runs.
 
-// Rollback completes op with the lookups for the deploy that it returns to. Unless unchecked is set, it also checks
+// Rollback completes op with the lookups for the deploy that it returns to. Unless op is unchecked, it also checks
 // that the deploy's artifacts and images still exist, and pins op to that deploy. It returns warnings about what it
 // could not check.
-func (r *Resolver) Rollback(
-	ctx context.Context, v *engine.View, op *core.RollBack, unchecked bool,
-) (warnings []string, err error) {
+func (r *Resolver) Rollback(ctx context.Context, v *engine.View, op *core.RollBack) (warnings []string, err error) {
 	job, rollout := v.Job(op.Job), v.Rollout(op.Job)
 	if job == nil {
 		return nil, nil // core reports the error
@@ -39,7 +37,7 @@ func (r *Resolver) Rollback(
 				"its artifacts and image were not checked", target.Number),
 		}, nil
 	}
-	if !unchecked {
+	if !op.Unchecked {
 		op.To = target.Number
 	}
 	if !undoes { // otherwise core starts no deploy, and so admits nothing
@@ -50,7 +48,7 @@ func (r *Resolver) Rollback(
 	}
 	warnings = append(r.bypassWarnings(v, target), r.removedKeyWarnings(v, &parsed.Spec, target)...)
 	// Its instances are still running.
-	if unchecked || undoes && rollout.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
+	if op.Unchecked || undoes && rollout.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
 		return warnings, nil
 	}
 	problems, unknown := r.findGone(ctx, v, &parsed.Spec, target)
