@@ -18,9 +18,14 @@ type Announce struct {
 	// Name of the port that is the endpoint of each instance; by default the first one. The others
 	// are additional endpoints, by name.
 	Port string `json:"port,omitempty" mask:"none"`
-	// Whether deploys wait until their instances are announced; by default they do not, since ZooKeeper may be
-	// unavailable.
+	// Has no effect: an instance is always ready only once it is announced.
 	Wait bool `json:"wait,omitempty"`
+}
+
+// IsAnnounced reports whether the instances of a spec have a ServerSet. byDefault is whether the scheduler announces
+// services that name none.
+func (s *Spec) IsAnnounced(byDefault bool) bool {
+	return s.Kind == KindService && len(s.Ports) > 0 && (s.Announce != nil || byDefault)
 }
 
 // Metrics is where a task serves metrics in Prometheus's format.

@@ -21,6 +21,7 @@ const (
 	DefaultRestartMin      = Duration(time.Second)
 	DefaultRestartMax      = Duration(5 * time.Minute)
 	DefaultRestartReset    = Duration(5 * time.Minute)
+	DefaultStopDrain       = Duration(15 * time.Second) // see Spec.Drains
 	DefaultStopGrace       = Duration(10 * time.Second)
 	DefaultHookTimeout     = Duration(time.Minute)
 	DefaultUpdateDeadline  = Duration(10 * time.Minute)
@@ -37,8 +38,9 @@ const (
 )
 
 // WithDefaults returns a copy of s with defaults for all missing fields, except User and Unreachable, whose
-// defaults are part of the scheduler's configuration. It does not modify s, but the copy shares the maps
-// and slices that have no defaults (environment, labels, lists of strings): treat them as read-only.
+// defaults are part of the scheduler's configuration, and those that depend on the occasion, such as Stop.Drain.
+// It does not modify s, but the copy shares the maps and slices that have no defaults (environment, labels, lists of
+// strings): treat them as read-only.
 // WithDefaults is idempotent. It uses the defaults of a new deploy; for an existing one, use WithDefaultsOf.
 func (s Spec) WithDefaults() Spec { return s.WithDefaultsOf(CurrentDefaults) }
 

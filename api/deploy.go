@@ -199,7 +199,7 @@ type RedeployRequest struct {
 
 // BounceRequest is a request to replace all tasks of a service.
 type BounceRequest struct {
-	Incremental bool `json:"incremental,omitempty"` // replace instances one at a time instead of all together
+	Incremental bool `json:"incremental,omitempty"` // replace one instance at a time, not a deploy's batch
 	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
 	Unchecked bool `json:"unchecked,omitempty"`
 	DeployNotes

@@ -17,7 +17,9 @@ import (
 func (p *problems) checkLifecycle(s Spec) {
 	p.checkHealth("health", s.Health, s.Ports)
 	if stop := s.Stop; stop != nil {
-		p.checkDuration("stop.drain", stop.Drain, Duration(time.Millisecond), hour)
+		if stop.Drain != nil {
+			p.checkDuration("stop.drain", *stop.Drain, Duration(time.Millisecond), hour)
+		}
 		if stop.HTTP != nil {
 			p.checkPortRef("stop.http.port", stop.HTTP.Port, s.Ports)
 			p.checkURLPath("stop.http.path", stop.HTTP.Path)

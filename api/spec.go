@@ -310,8 +310,10 @@ type Restart struct {
 // Stop is how a task is stopped. The task leaves the endpoints. After `drain` it gets the
 // request of `http` and SIGTERM, and after `grace` SIGKILL.
 type Stop struct {
-	// Time between leaving the endpoints and the first signal, for clients to notice; 0s by default.
-	Drain Duration `json:"drain,omitempty"`
+	// Time between leaving the endpoints and the first signal, for clients to notice. By default it is 15s for a task
+	// with a port that is not `private`, except for a kill, a pause, preemption, a drain's deadline, and where the next
+	// task can start only afterwards. A value that is set applies to all stops.
+	Drain *Duration `json:"drain,omitempty"`
 	// A POST request that the task gets before the signal. It may take 5s.
 	HTTP *HTTPCall `json:"http,omitempty"`
 	// Time between the signal and SIGKILL; 10s by default.

@@ -1,5 +1,7 @@
 package api
 
+import "slices"
+
 // Targets returns, for each deploy step, how many of n instances have moved when the step is complete. The last entry
 // is n. The defaults of u must be filled in.
 func (u *Update) Targets(n int) []int {
@@ -33,6 +35,26 @@ func (s *Spec) Keeps(n int) int {
 		return s.Availability.Min.Of(n)
 	}
 	return n - min(s.Update.UnavailableOf(n, 1), n)
+}
+
+// ProtectsOnlyInstance reports whether a deploy of n instances waits for room, rather than stop the only one first.
+// The defaults of s must be filled in.
+func (s *Spec) ProtectsOnlyInstance(n int) bool {
+	hasChosen := s.Update.StopFirst || s.Update.MaxUnavailable != "" || s.Availability != nil
+	return n == 1 && !hasChosen && !s.PerAgent
+}
+
+// Drains returns the time between a task's leaving the endpoints and its signal. required applies to every stop, and
+// optional only to one that nothing waits for.
+func (s *Spec) Drains() (required, optional Duration) {
+	if s.Stop != nil && s.Stop.Drain != nil {
+		return *s.Stop.Drain, 0
+	}
+	isPublic := func(port string) bool { return !s.PortMappings[port].Private }
+	if slices.ContainsFunc(s.Ports, isPublic) {
+		return 0, DefaultStopDrain
+	}
+	return 0, 0
 }
 
 // Step returns canary step i, or the zero Step if step i only moves a batch.

@@ -45,7 +45,7 @@ type Update struct {
 	Surge Portion `json:"surge,omitempty"`
 	// How many instances may be unavailable because of the deploy; by default a batch with `stop_first`, else 1.
 	// Without `stop_first`, an instance only stops its old task first if no agent has capacity for both; with 0, it
-	// waits for capacity instead.
+	// waits for capacity instead. So does a service's only instance, unless this field is set.
 	MaxUnavailable Portion `json:"max_unavailable,omitempty"`
 	Steps          []Step  `json:"steps,omitempty"` // steps of a canary deploy
 	// How long a blue-green deploy keeps the old set for an instant rollback; 5m by default.

@@ -469,7 +469,7 @@ func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 	case j.Spec != nil && j.Spec.Health != nil && t.Healthy == nil:
 		return "no health check has succeeded yet" + prefixed("; the last one: ", cmp.Or(t.Check, t.Message))
 	}
-	if j.Unannounced != "" && j.Spec.Announce != nil && j.Spec.Announce.Wait {
+	if j.Unannounced != "" {
 		return "it has to be announced in ZooKeeper first"
 	}
 	if j.Spec != nil && j.Spec.Balancer != nil && t.RunningAt != nil &&

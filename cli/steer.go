@@ -177,10 +177,11 @@ func bounceCommand(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use: "bounce JOB...", Short: "Replace all tasks of a service, with the same spec", Args: cobra.MinimumNArgs(1),
-		Long: `Replaces all tasks of a service without changing its spec. For each instance, a new task
-starts, and the old one stops once the new one is ready. With update.stop_first, the old
-task stops first. This also happens, one instance at a time, if no agent has capacity for
-both. --incremental replaces one instance after the other.` + bulkHelp,
+		Long: `Replaces all tasks of a service without changing its spec, in the batches of a deploy. For
+each instance, a new task starts, and the old one stops once the new one is ready. With
+update.stop_first, the old task stops first. This also happens, one instance at a time, if
+the service has several, and no agent has capacity for both tasks. --incremental replaces
+one instance after the other.` + bulkHelp,
 		ValidArgsFunction: completeJobs(a, api.KindService),
 		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			r.DeployNotes, err = notes.notes()

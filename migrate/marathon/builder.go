@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -126,9 +125,6 @@ func (b *builder) addLabels(prefix string, labels value) {
 		case strings.HasPrefix(name, "HAPROXY_"), strings.HasPrefix(name, "traefik."):
 			b.note(migrate.Decide, labels, "the load balancer must find the tasks in Perigee, and an operator must "+
 				"list the app in `marathon.apps`: see docs/migrating/marathon-api.md")
-			b.Spec.Stop = cmp.Or(b.Spec.Stop, &api.Stop{})
-			b.Spec.Stop.Drain = api.Duration(5 * time.Second)
-			b.note(migrate.Changed, labels, "`stop.drain` gives the load balancer 5s to remove a task before it stops")
 		case name == "MARATHON_SINGLE_INSTANCE_APP" && strings.EqualFold(label.text(), "true"):
 			b.note(migrate.Prepare, label, "two instances must never run together: **stop it in Marathon first**, "+
 				"and do not scale the job above 1")

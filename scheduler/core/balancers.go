@@ -75,23 +75,12 @@ func routingOf(t *task) *api.Spec {
 
 func balancerOf(t *task) *api.Balancer { return routingOf(t).Balancer }
 
-// getsTraffic reports whether a task gets requests once it is ready. During a blue-green deploy, one of the
-// two sets does not.
-func getsTraffic(t *task) bool {
-	j := t.job
-	if r := j.rollout; r != nil && r.switching && r.rec.Phase != phaseRollingBack {
-		return t.class.version() == r.deploy.class.version()
-	}
-	return !t.isWithheld()
-}
+func getsTraffic(t *task) bool { return t.job.rec.GetsTraffic(t.rec) }
 
 // awaitsRoute reports whether a healthy task must wait until requests can reach it.
-func awaitsRoute(t *task) bool {
-	if !getsTraffic(t) {
-		return false
-	}
-	announce := routingOf(t).Announce
-	return balancerOf(t) != nil && t.upstream != upstreamAdded || announce != nil && announce.Wait && !t.announced
+func (s *state) awaitsRoute(t *task) bool {
+	awaitsBalancer := getsTraffic(t) && balancerOf(t) != nil && t.upstream != upstreamAdded
+	return awaitsBalancer || s.awaitsServerSet(t)
 }
 
 // handleAnnounced marks tasks ready that were only waiting for their announcement.
@@ -108,7 +97,8 @@ func (ts *tasks) handleAnnounced(e Announced) {
 // wait is cut to its drain delay.
 func (ts *tasks) markDeregistered(t *task) {
 	t.upstream = upstreamUnknown
-	due := ts.now + t.class.spec.Stop.Drain.Millis()
+	drain, _ := t.class.spec.Drains()
+	due := ts.now + drain.Millis()
 	if t.live() && t.stopping() && (due < t.rec.KillAt || t.isKillHeld) {
 		t.isKillHeld = false
 		ts.editTask(t).KillAt = due

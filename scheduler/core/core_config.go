@@ -34,6 +34,8 @@ type Config struct {
 	PreemptAfter int64
 	// Upload is the upload configuration for executors, without its key; nil if no output store is configured.
 	Upload *api.Upload
+	// AnnouncesAll means that services have a ServerSet even if they name none.
+	AnnouncesAll bool
 	// Preflights means that the caller responds to Ready.Preflights.
 	Preflights bool
 	// WebhooksPerTeam and MaxWebhooks limit the webhooks of a team, and of all; 100 and

@@ -26,15 +26,8 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 	if op.Message == "" {
 		op.Message = "bounce"
 	}
-	result := ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_BOUNCE, op.Notes, actor,
-		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental, Unchecked: op.Unchecked})
-	if r, n := j.rollout, int(j.rec.Instances); r != nil && r.policy.StopFirst && !op.Incremental && n > 1 {
-		if _, unavailable := r.policy.MoveLimits(n, n, 0); unavailable >= n {
-			result.Warnings = append(result.Warnings, "all instances stop at once, because of update.stop_first: "+
-				"an incremental bounce, or availability, keeps some serving")
-		}
-	}
-	return result, nil
+	return ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_BOUNCE, op.Notes, actor,
+		&record.Rollout{OneByOne: op.Incremental, Unchecked: op.Unchecked}), nil
 }
 
 // restartInstance replaces the task of one instance. A task that is in backoff starts immediately instead.

@@ -1,18 +1,15 @@
 package core
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // These tests combine features that are each tested elsewhere.
@@ -277,19 +274,14 @@ func TestRestore_ATaskIsReadyOnlyOnceItsBalancerHasItAgain(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.core.cfg.Balancer = true
 	c.must(c.service(frontend, 1, `"ports":["http"],"balancer":{"groups":["main"],"path":"/"}`,
-		`"announce":{"serverset":"zk://zk:2181/site","wait":true}`))
+		`"announce":{"serverset":"zk://zk:2181/site"}`))
 	confirm := func() {
 		c.play(UpstreamsChanged{Job: frontend, Request: c.core.jobByKey[frontend].upstreams.rec.Change.Id, Done: true})
 	}
 	confirm()
 	c.backup = maps.Clone(c.records)
-	for key, m := range c.backup {
-		if d, ok := m.(*record.Deploy); ok { // so that only the load balancer keeps the task from being ready
-			d = proto.CloneOf(d)
-			d.Spec, c.backup[key] = bytes.Replace(d.Spec, []byte(`,"wait":true`), nil, 1), d
-		}
-	}
 	c.restore("rest")
+	c.play(Announced{Tasks: []string{c.core.jobByKey[frontend].slot(0).newest().rec.Id}})
 	require.Empty(t, c.ready(frontend))
 	confirm()
 	require.Len(t, c.ready(frontend), 1)
@@ -409,7 +401,7 @@ func TestPreempt_NotWhileTheOldTaskMakesRoom(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service(toy, 7, onFirst))
 	c.must(c.service(frontend, 7, onFirst, `"stop":{"drain":"10s"}`))
-	c.requireKept(toy, c.service(frontend, 6, onFirst))
+	c.requireKept(toy, c.service(frontend, 6, onFirst, `"update":{"max_unavailable":1}`))
 	require.EqualValues(t, 2, c.ready(frontend)[0].Deploy)
 }
 

@@ -103,6 +103,7 @@ func (op KillTask) apply(rq *requests) (Result, *Error) {
 		rq.tasks.forceKill(t)
 	}
 	rq.tasks.expediteKill(t)
+	changed = rq.tasks.hasten(t) || changed
 	rq.tasks.stop(t, reason)
 	if op.Grace != nil && rq.tasks.shortenStop(t, *op.Grace) {
 		changed = true

@@ -56,9 +56,8 @@ func (ro *rollouts) endRollout(r *rollout, reason string) {
 	ro.surveySidecars(j)
 	ro.recheckReadiness(j.slots...)
 	ro.retention.rolloutEnded = true
-	if rec := ro.editJob(j); rec.Withheld != 0 || rec.ServingOnly != 0 {
-		rec.Withheld, rec.ServingOnly = 0, 0
-	}
+	rec := ro.editJob(j)
+	rec.Withheld, rec.ServingOnly, rec.Switching = 0, 0, 0
 	ro.offers.countDeploying(j)
 }
 

@@ -10,18 +10,42 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// With announce.wait, new tasks become ready only once they are announced. A change in place has no such tasks, so it
-// waits for the announcement itself. The old ServerSet keeps its members meanwhile.
+// New tasks become ready only once they are announced. A change in place has no such tasks, and those of a blue-green
+// deploy are announced together, so these deploys wait for the announcement itself.
+
+// serverSetWait completes "Its".
+const serverSetWait = "ServerSet has yet to be written: check that ZooKeeper is available, and that Perigee may " +
+	"write there"
+
+func (s *state) isAnnounced(spec *api.Spec) bool { return spec.IsAnnounced(s.cfg.AnnouncesAll) }
+
+// awaitsServerSet reports whether a task that is not ready should be in a ServerSet, and is not known to be.
+func (s *state) awaitsServerSet(t *task) bool {
+	return !t.announced && getsTraffic(t) && s.isAnnounced(routingOf(t))
+}
 
 // awaitsAnnouncement reports whether a job's current deploy, whose rollout is rec, is a change in place with other
-// announce settings than before, and has to wait until they are written.
-func (j *job) awaitsAnnouncement(rec *record.Rollout) bool {
+// announce settings than before, and has to wait until they are written. The old ServerSet keeps its members meanwhile.
+func (s *state) awaitsAnnouncement(j *job, rec *record.Rollout) bool {
 	d := j.target()
-	settings := d.class.spec.Announce
-	if settings == nil || !settings.Wait || !d.rec.IsInPlace() || j.rec.Paused || rec.Announced {
+	if !s.isAnnounced(d.class.spec) || !d.rec.IsInPlace() || j.rec.Paused || rec.Announced {
 		return false
 	}
-	return j.changesSection(rec.Back, func(s *api.Spec) any { return s.Announce })
+	return j.changesSection(rec.Back, routeInServerSet)
+}
+
+// routeInServerSet returns the settings that decide where the instances of a spec are announced, and how.
+func routeInServerSet(spec *api.Spec) any {
+	if spec.Announce == nil {
+		return nil
+	}
+	return [2]string{spec.Announce.ServerSet, spec.Announce.Port}
+}
+
+// triesOtherServerSet reports whether undoing a rollout would change where its instances are announced.
+func (r *rollout) triesOtherServerSet() bool {
+	hasWayBack := r.rec.Phase != phaseRollingBack && r.fallback() != nil
+	return hasWayBack && routeInServerSet(r.deploy.class.spec) != routeInServerSet(r.fallback().class.spec)
 }
 
 // releaseUnannounced makes the tasks ready that wait for an announcement which the job's new settings do not ask for.
@@ -29,7 +53,7 @@ func (j *job) awaitsAnnouncement(rec *record.Rollout) bool {
 func (s *state) releaseUnannounced(j *job) {
 	for _, slot := range j.slots {
 		for _, t := range slot.live {
-			if t.rec.Proven && !awaitsRoute(t) {
+			if t.rec.Proven && !s.awaitsRoute(t) {
 				s.timers.add(timer{at: s.now + 1, kind: timerReady, task: t})
 			}
 		}
@@ -40,27 +64,46 @@ func (s *state) releaseUnannounced(j *job) {
 func (ro *rollouts) handleAnnouncedDeploys(deploys map[string]uint32) {
 	for _, key := range slices.Sorted(maps.Keys(deploys)) {
 		j := ro.jobByKey[key]
-		if j == nil {
+		if j == nil || j.rollout == nil || j.rec.Deploy != deploys[key] {
 			continue
 		}
-		if r := j.inProgress(); r != nil && r.rec.Deploy == deploys[key] && j.awaitsAnnouncement(r.rec) {
+		isSwitching := j.rec.Switching == deploys[key]
+		switch r := j.rollout; {
+		case isSwitching && r.rec.Phase == phaseRollingBack:
+			ro.editJob(j).Switching = 0
+			ro.restartDeadline(r)
+		case isSwitching && !r.rec.Announced, r.rec.Deploy == deploys[key] && ro.awaitsAnnouncement(j, r.rec):
 			ro.editRollout(r).Announced = true
-			ro.touch(j)
+		default:
+			continue
 		}
+		ro.touch(j)
 	}
 }
 
 // checkAnnouncement fails a deploy that waits for its announcement, once it is out of time.
 func (ro *rollouts) checkAnnouncement(r *rollout, step steps.Step) {
 	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) {
-		r.job.stopWait = "ServerSet has yet to get the new announce settings"
+		r.job.stopWait = serverSetWait
 		return
 	}
-	ro.failDeploy(r, fmt.Sprintf("the instances were not announced with the new settings within %s", r.policy.Deadline),
-		api.Diagnosis{
-			Cause: "The instances could not be announced with the new `announce` settings.",
-			NextStep: "Check that ZooKeeper is available, that Perigee may write to the path in `announce.serverset`, " +
-				"and that no other team's jobs are announced there.",
-			Command: "perigee explain " + r.job.rec.Key,
-		})
+	ro.failDeploy(r, fmt.Sprintf("the instances were not announced within %s", r.policy.Deadline),
+		diagnoseServerSet(r.job))
+}
+
+// diagnoseAnnouncement returns zero unless a task, which may be nil, only lacks its place in the ServerSet.
+func (s *state) diagnoseAnnouncement(t *task) api.Diagnosis {
+	if t == nil || !t.rec.Proven || !s.awaitsServerSet(t) {
+		return api.Diagnosis{}
+	}
+	return diagnoseServerSet(t.job)
+}
+
+func diagnoseServerSet(j *job) api.Diagnosis {
+	return api.Diagnosis{
+		Cause: "The instances could not be announced in their ServerSet.",
+		NextStep: "Check that ZooKeeper is available, that Perigee may write to the ServerSet's path, " +
+			"and that no other team's jobs are announced there.",
+		Command: "perigee explain " + j.rec.Key,
+	}
 }

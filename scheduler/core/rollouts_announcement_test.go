@@ -4,104 +4,157 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-func announcedAt(path, wait string) string {
-	return `"ports":["http"],"update":{"deadline":"2m"},"announce":{"serverset":"` + path + `","wait":` + wait + `}`
+const (
+	shortDeadline = `"update":{"deadline":"2m"}`
+	bothSets      = `"update":{"strategy":"blue-green","deadline":"2m"}`
+)
+
+func announcedAt(path string) string {
+	return `"ports":["http"],"announce":{"serverset":"` + path + `"}`
 }
 
-// movingService returns a cluster in which a service has been moving to another ServerSet for a while.
-func movingService(t *testing.T, wait string) *routedCluster {
-	c := newRoutedCluster(t)
-	c.deployFields(announcedAt("/old", "false"))
-	c.deployFields(announcedAt("/new", wait))
-	require.True(t, c.latestOf(frontend).IsInPlace())
+// announcedCluster has an announcer, which can write all ServerSets but one.
+type announcedCluster struct {
+	*routedCluster
+	unwritable string
+}
+
+func newAnnouncedCluster(t *testing.T, fields ...string) *announcedCluster {
+	c := &announcedCluster{routedCluster: newRoutedCluster(t)}
+	c.submit(c.service(frontend, 1, append(fields, announcedAt("/old"))...))
+	c.announce(20)
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
 	return c
 }
 
-func (c *routedCluster) announceDeploy(number uint32) {
-	c.waiting = append(c.waiting, Announced{Deploys: map[string]uint32{frontend: number, "web/prod/removed": 1}})
-	c.run(10)
+// announce lets seconds pass, and reports what is written in each.
+func (c *announcedCluster) announce(seconds int) {
+	isWritable := func(s *api.Spec) bool { return s.Announce == nil || s.Announce.ServerSet != c.unwritable }
+	for range seconds {
+		j, written := c.core.jobByKey[frontend], Announced{Deploys: map[string]uint32{"web/prod/removed": 1}}
+		for _, s := range j.slots {
+			for _, t := range s.live {
+				if t.rec.Proven && isWritable(routingOf(t)) {
+					written.Tasks = append(written.Tasks, t.rec.Id)
+				}
+			}
+		}
+		if isWritable(j.target().class.spec) {
+			written.Deploys[frontend] = j.rec.Deploy
+		}
+		c.waiting = append(c.waiting, written)
+		c.run(1)
+	}
 }
 
-func TestAnnouncement_IsAwaitedByAChangeInPlace(t *testing.T) {
-	c := movingService(t, "true")
-	c.failOver()
-	c.announceDeploy(1)
-	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
-	require.Contains(t, c.jobRecord(frontend).StopWait, "ServerSet has yet to get")
-
-	c.announceDeploy(2)
-	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
-	require.Empty(t, c.jobRecord(frontend).StopWait)
-
-	c.submit(c.service(frontend, 1, announcedAt("/new", "true"), `"owners":["ann"]`))
-	require.Equal(t, deploySucceeded, c.latestOf(frontend).State, "the settings are the same")
+func (c *announcedCluster) isUntouched(tasks []*record.Task) bool {
+	for _, t := range tasks {
+		if c.core.taskByID[t.Id].stopping() {
+			return false
+		}
+	}
+	return true
 }
 
-func TestAnnouncement_FailsAChangeInPlaceAtTheDeadline(t *testing.T) {
-	c := movingService(t, "true")
-	c.deployFields(announcedAt("/new", "true"), `"owners":["ann"]`)
-	require.Equal(t, deployInProgress, c.latestOf(frontend).State, "it has inherited the move")
-
-	c.run(150)
-	d := c.latestOf(frontend)
-	require.Equal(t, deployRolledBack, d.State)
-	require.Contains(t, d.Reason, "not announced with the new settings within 2m")
-	require.EqualValues(t, 1, c.jobRecord(frontend).Deploy)
-}
-
-func TestAnnouncement_IsNotAwaitedByDefault(t *testing.T) {
-	require.Equal(t, deploySucceeded, movingService(t, "false").latestOf(frontend).State)
-}
-
-func TestAnnouncement_IsNoLongerAwaitedByATaskOnceTheJobStopsWaiting(t *testing.T) {
-	for name, op := range map[string]func(*routedCluster) Op{
-		"rolled back": func(*routedCluster) Op { return RollBack{Job: frontend} },
-		"replaced":    func(c *routedCluster) Op { return c.service(frontend, 1, announcedAt("/new", "false")) },
+func TestAnnouncement_KeepsTheOldTasksOfAFailingDeploy(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cpus         float64
+		update, path string
+	}{
+		"rolling":         {2, shortDeadline, "/old"},
+		"blue-green":      {2, bothSets, "/old"},
+		"rolling move":    {2, shortDeadline, "/new"},
+		"blue-green move": {2, bothSets, "/new"},
+		"move in place":   {1, shortDeadline, "/new"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := movingService(t, "true")
-			c.crash(c.ready(frontend)[0])
-			require.Empty(t, c.ready(frontend))
+			c := newAnnouncedCluster(t, `"instances":3`, tc.update)
+			old := c.ready(frontend)
+			c.unwritable = tc.path
+			c.submit(c.service(frontend, tc.cpus, `"instances":3`, tc.update, announcedAt(tc.path)))
+			c.announce(30)
+			c.failOver()
+			c.announce(30)
+			require.Equal(t, deployInProgress, c.latestOf(frontend).State)
 
-			c.must(op(c))
-			c.run(1)
-			require.Len(t, c.ready(frontend), 1)
+			c.announce(150)
+			d := c.latestOf(frontend)
+			require.Equal(t, deployRolledBack, d.State)
+			require.Contains(t, d.Failure.Diagnosis.Cause, "could not be announced")
+			require.True(t, c.isUntouched(old))
+			require.Zero(t, c.jobRecord(frontend).Switching)
 		})
 	}
 }
 
-func TestAnnouncement_IsNoLongerAwaitedByATaskAfterAChangeInPlace(t *testing.T) {
-	c := movingService(t, "true")
-	c.announceDeploy(2)
-	c.crash(c.ready(frontend)[0])
+func TestAnnouncement_LetsADeployGoOnOnceItIsWritten(t *testing.T) {
+	for name, cpus := range map[string]float64{"blue-green": 2, "in place": 1} {
+		t.Run(name, func(t *testing.T) {
+			c := newAnnouncedCluster(t, bothSets)
+			c.unwritable = "/new"
+			c.submit(c.service(frontend, cpus, bothSets, announcedAt("/new")))
+			c.announce(30)
+			require.Contains(t, c.jobRecord(frontend).StopWait, "ServerSet has yet to be written")
+
+			c.unwritable = ""
+			c.announce(2)
+			require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+			require.Empty(t, c.jobRecord(frontend).StopWait)
+		})
+	}
+}
+
+func TestAnnouncement_KeepsTheNewSetUntilARollbackIsWritten(t *testing.T) {
+	c := newAnnouncedCluster(t, bothSets)
+	c.submit(c.service(frontend, 2, bothSets, announcedAt("/old")))
+	c.announce(30)
+	listed := c.ready(frontend)
+	require.EqualValues(t, 2, listed[0].Deploy)
+
+	c.unwritable = "/old"
+	c.submit(RollBack{Job: frontend})
+	c.announce(200)
+	require.Equal(t, deployRollingBack, c.latestOf(frontend).State)
+	require.True(t, c.isUntouched(listed))
+
+	c.unwritable = ""
+	c.announce(2)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.False(t, c.isUntouched(listed))
+}
+
+func TestAnnouncement_IsAwaitedIfTheSchedulerAnnouncesAllServices(t *testing.T) {
+	c := &announcedCluster{routedCluster: newRoutedCluster(t)}
+	c.core.cfg.AnnouncesAll = true
+	c.deployFields(withoutBalancer)
 	require.Empty(t, c.ready(frontend))
 
-	c.must(c.service(frontend, 1, announcedAt("/new", "false")))
-	c.run(1)
+	c.announce(1)
 	require.Len(t, c.ready(frontend), 1)
 }
 
-// Tasks of the stable version are then announced with the stable settings, so nothing would report them.
-func TestAnnouncement_OfAMoveIsNotAwaitedOnceNewTasksSupersedeIt(t *testing.T) {
-	const two = `"instances":2`
-	const canary = `"ports":["http"],"update":{"strategy":"canary","steps":[{"instances":1,"manual":true}]}`
-	for name, crashesFirst := range map[string]bool{"crash before": true, "crash after": false} {
-		t.Run(name, func(t *testing.T) {
-			c := newRoutedCluster(t)
-			c.deployFields(two, announcedAt("/old", "false"))
-			c.deployFields(two, announcedAt("/new", "true"))
-			if crashesFirst {
-				c.crash(c.ready(frontend)[1])
-			}
-			c.must(c.service(frontend, 0.5, two, canary))
-			c.run(20)
-			if !crashesFirst {
-				c.crash(c.ready(frontend)[1])
-			}
-			require.Equal(t, deployInProgress, c.latestOf(frontend).State)
-			require.Len(t, c.ready(frontend), 2)
-		})
-	}
+func TestAnnouncement_IsInheritedByALaterChangeInPlace(t *testing.T) {
+	c := newAnnouncedCluster(t, shortDeadline)
+	c.deployFields(shortDeadline, announcedAt("/new"))
+	c.deployFields(shortDeadline, announcedAt("/new"), `"owners":["ann"]`)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+
+	c.announce(1)
+	c.submit(c.service(frontend, 1, shortDeadline, announcedAt("/new"), `"owners":["bob"]`))
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State, "the settings are the same")
+}
+
+func TestAnnouncement_IsNoLongerAwaitedOnceTheJobHasNoServerSet(t *testing.T) {
+	c := newAnnouncedCluster(t)
+	c.crash(c.ready(frontend)[0])
+	require.Empty(t, c.ready(frontend))
+
+	c.must(c.service(frontend, 1, withoutBalancer))
+	c.run(1)
+	require.Len(t, c.ready(frontend), 1)
 }

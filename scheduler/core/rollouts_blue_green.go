@@ -21,6 +21,45 @@ func (j *job) countReady(version reconcile.Version, n int) (ready int) {
 	return ready
 }
 
+// switchTraffic moves the load balancer and the ServerSet, if any, to the new set of a blue-green deploy, and reports
+// whether both have confirmed that. The old set runs until then.
+func (ro *rollouts) switchTraffic(r *rollout, n int, step steps.Step) bool {
+	j, next := r.job, r.deploy.class
+	hasBalancer, isAnnounced := next.spec.Balancer != nil, ro.isAnnounced(next.spec)
+	if !r.isBlueGreen() || !(hasBalancer || isAnnounced) {
+		return true
+	}
+	if j.rec.Switching == 0 {
+		ro.editJob(j).Switching = r.deploy.rec.Number
+		ro.editRollout(r).Announced = false
+	}
+	if isAnnounced && !r.rec.Announced {
+		ro.checkAnnouncement(r, step)
+		return false
+	}
+	for i := 0; i < n && hasBalancer; i++ {
+		if t := j.slot(uint32(i)).ready(next.version()); t != nil && t.upstream != upstreamAdded {
+			return false
+		}
+	}
+	return true
+}
+
+// cancelSwitch returns the load balancer and the ServerSet to the set that has the endpoints.
+func (s *state) cancelSwitch(j *job) {
+	if j.rec.Switching != 0 {
+		s.editJob(j).Switching = 0
+	}
+}
+
+// awaitsServerSetBack reports whether a rollback has switched the endpoints back, and the ServerSet may still list the
+// new set. That keeps running meanwhile, unless it serves nobody.
+func (r *rollout) awaitsServerSetBack() bool {
+	j := r.job
+	isSwitching := r.rec.Phase == phaseRollingBack && j.rec.Switching != 0
+	return isSwitching && j.countReady(r.deploy.class.version(), int(j.rec.Instances)) > 0
+}
+
 // awaitsSwitchBack reports whether a blue-green deploy is rolling back while its new set still has the endpoints.
 func (r *rollout) awaitsSwitchBack() bool {
 	return r.rec.Phase == phaseRollingBack && r.job.rec.ServingOnly == r.deploy.rec.Number
@@ -69,6 +108,9 @@ func (ro *rollouts) trySwitchBack(r *rollout) bool {
 	ro.restoreInstanceCount(r)
 	rec := ro.editJob(r.job)
 	rec.Withheld, rec.ServingOnly = r.deploy.rec.Number, 0
+	if ro.isAnnounced(r.fallback().class.spec) {
+		rec.Switching = r.rec.Back
+	}
 	ro.emitDeploy(r.job, r.deploy, "deploy.switched", fmt.Sprintf("the endpoints point to deploy %d again", r.rec.Back))
 	return true
 }

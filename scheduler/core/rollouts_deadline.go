@@ -127,7 +127,7 @@ func (t *task) isOutgoing() bool {
 // awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.
 func (ro *rollouts) awaitsGracePeriod(j *job) bool {
 	isInGrace := func(t *task) bool {
-		return t.isOutgoing() && (t.isKillHeld || ro.now <= t.rec.KillAt+shutdownGrace(t.class.spec))
+		return t.isOutgoing() && (t.isKillHeld || ro.now <= t.rec.FirstKillAt()+shutdownGrace(t.class.spec))
 	}
 	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isInGrace) })
 }

@@ -117,7 +117,12 @@ func (ro *rollouts) diagnoseStep(r *rollout, step steps.Step) api.Diagnosis {
 			}
 			i.Pending = *unpinned
 		}
-		all = append(all, cmp.Or(r.diagnoseBalancer(number), i.Diagnose(ro.now)))
+		root := cmp.Or(r.diagnoseBalancer(number), ro.diagnoseAnnouncement(live), i.Diagnose(ro.now))
+		if r.job.awaitsRoom {
+			root.NextStep = "The only instance keeps serving until its new task has room beside it. Free some " +
+				"capacity, or set `update.max_unavailable` to 1 to accept an outage."
+		}
+		all = append(all, root)
 	}
 	return diagnose.Combine(all)
 }

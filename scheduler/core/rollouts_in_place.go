@@ -32,7 +32,7 @@ func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 	const reason = "changed in place: no task is replaced"
 	tally := ds.tallyInstances(j, rec.Resumed)
 	switch {
-	case j.awaitsBalancerSettings(rec.Back), j.awaitsAnnouncement(rec):
+	case j.awaitsBalancerSettings(rec.Back), ds.awaitsAnnouncement(j, rec):
 		ds.rollouts.beginRollout(j, d, rec)
 	case j.rec.Paused, tally.ready == int(j.rec.Instances):
 		ds.succeedImmediately(j, d, reason)

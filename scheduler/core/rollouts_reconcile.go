@@ -36,6 +36,8 @@ func (ro *rollouts) phaseOf(j *job) phase {
 		return phase{instances: n, isFrozen: true}
 	case r.awaitsSwitchBack():
 		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class, withheldSize: r.oldSetSize()}
+	case r.awaitsServerSetBack():
+		return phase{instances: n, serving: r.fallback().class, withheld: r.deploy.class}
 	case r.rec.Phase == phaseRollingBack:
 		return ro.rollbackPhase(r, n)
 	case r.rec.Phase == phaseKeeping:
@@ -66,6 +68,8 @@ func (ro *rollouts) checkProgress(j *job, n int) {
 		ro.awaitAgents(r)
 	case r.awaitsSwitchBack():
 		ro.checkOldSet(r, n)
+	case r.awaitsServerSetBack(): // without a deadline: ending the rollback would move no traffic either
+		j.stopWait = serverSetWait
 	case r.rec.Phase == phaseRollingBack:
 		ro.checkRollback(r, n)
 	case r.rec.Phase == phaseKeeping:

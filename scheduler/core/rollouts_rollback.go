@@ -25,6 +25,7 @@ func (ro *rollouts) noRollbackReason(d *deploy) string {
 func (ro *rollouts) failDeploy(r *rollout, cause string, root api.Diagnosis) {
 	j, d := r.job, r.deploy
 	ro.recordFailure(d, cause, root)
+	ro.cancelSwitch(j)
 	switch {
 	case r.rec.Resumed:
 		ro.failAndPause(r, cause)
@@ -35,7 +36,7 @@ func (ro *rollouts) failDeploy(r *rollout, cause string, root api.Diagnosis) {
 		ro.failWithoutUndoing(r, cause)
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
-	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:
+	case r.policy.OnFailure == api.FailureRollsBack:
 		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+ro.noRollbackReason(d))
 	default:
@@ -66,6 +67,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 		return
 	}
 	ro.cancelBefore(r, cause)
+	ro.cancelSwitch(j)
 	ro.supersedeScaling(j, r.fallback())
 	rec := ro.editRollout(r)
 	rec.Outcome, rec.Cause = outcome, cause
@@ -227,6 +229,9 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 			continue
 		}
 		t := s.onVersion(j.target().class.version())
+		if t != nil && t.rec.Proven && ro.awaitsServerSet(t) && !j.rollout.triesOtherServerSet() {
+			return fmt.Sprintf("instance %d is waiting to be announced in ZooKeeper", number)
+		}
 		if t == nil || t.rec.RunningAt != 0 {
 			continue
 		}

@@ -31,7 +31,9 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 	}
 	ro.reopenStep(r, step, stable)
 	ro.recordProgress(r, stable, step.Target())
-	if !isHeld {
+	if isHeld {
+		ro.cancelSwitch(r.job)
+	} else {
 		ro.evaluateStep(r, n, step)
 	}
 }
@@ -40,7 +42,7 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	switch {
 	case r.rec.StableAt == 0:
-		r.switching = false
+		ro.cancelSwitch(r.job)
 		interrupted := r.rec.Phase == phaseBaking
 		if r.rec.Phase == phaseGate || r.rec.Phase == phasePromotion { // that wait is not the version's fault
 			ro.editRollout(r).FirstStableAt = ro.now
@@ -61,10 +63,10 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.failDeploy(r, ro.describeLackOfProof(r, step), ro.diagnoseStep(r, step))
 	case r.job.awaitsBalancerSettings(r.rec.Back):
 		ro.checkBalancerSettings(r, step)
-	case r.job.awaitsAnnouncement(r.rec):
+	case ro.awaitsAnnouncement(r.job, r.rec):
 		ro.checkAnnouncement(r, step)
 	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
-		(!step.Last() || ro.switchBalancer(r, n) && !ro.awaitTraffic(r)):
+		(!step.Last() || ro.switchTraffic(r, n, step) && !ro.awaitTraffic(r)):
 		ro.completeStep(r, n, step.Last())
 	}
 }
@@ -200,21 +202,6 @@ func (ro *rollouts) checkPromotion(r *rollout, step steps.Step) bool {
 		ro.emitDeploy(r.job, r.deploy, "deploy.awaits_promotion", step.Label())
 	}
 	return false
-}
-
-// switchBalancer switches the load balancer, if any, to the new set of a blue-green deploy, and reports whether that is
-// complete.
-func (ro *rollouts) switchBalancer(r *rollout, n int) bool {
-	if !r.isBlueGreen() || r.deploy.class.spec.Balancer == nil {
-		return true
-	}
-	r.switching = true
-	for i := range n {
-		if t := r.job.slot(uint32(i)).ready(r.deploy.class.version()); t != nil && t.upstream != upstreamAdded {
-			return false
-		}
-	}
-	return true
 }
 
 // completeStep starts the next deploy step, or ends the deploy after the last one.

@@ -23,6 +23,8 @@ func (sv *services) converge(j *job, p *phase) {
 			if a.Cause != reconcile.Surplus || sv.takeInstanceChange(j) {
 				sv.applyStop(a, sv.describeStop(a))
 			}
+		case reconcile.Hasten:
+			sv.tasks.hasten(sv.taskByID[a.Task])
 		case reconcile.Wait:
 			sv.applyWait(a)
 		case reconcile.Swap:
@@ -68,6 +70,9 @@ func (sv *services) applyStart(j *job, start reconcile.Start) {
 func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	t := sv.taskByID[stop.Task]
 	sv.editTask(t).Successor = uint32(stop.Successor)
+	if stop.Cause.IsUnhurried() && !t.job.rec.Paused {
+		sv.tasks.allowDrain(t)
+	}
 	sv.tasks.stop(t, reason)
 	if stop.Cause == reconcile.Yields {
 		sv.keepPlaceFor(sv.taskByID[stop.Other], stop.Agent)
@@ -100,6 +105,11 @@ func (sv *services) applyWait(wait reconcile.Wait) {
 		if sv.placer.HasAbsentAgents() {
 			sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
 		}
+	case reconcile.ForRemaining:
+		sv.noteStandIn(t)
+	case reconcile.ForRoom:
+		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
+		j.awaitsRoom = true
 	case reconcile.ForPlacement:
 		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
 	}
@@ -117,7 +127,7 @@ func (sv *services) recordStopWait(j *job) {
 	if j.rec.StopWait != j.stopWait {
 		sv.editJob(j).StopWait = j.stopWait
 	}
-	j.stopWait = ""
+	j.stopWait, j.awaitsRoom = "", false
 }
 
 // markForRestart marks a task for a replacement that only a user can cancel.

@@ -18,24 +18,25 @@ type snapshot struct {
 	tasks      []reconcile.Task
 	hasRestart bool // an instance is about to get its only task
 	paced      int  // how many more empty or surplus instances it takes
+	awaitsList bool // whether the wanted instances serve is known only after the next list of agents
 }
 
 // takeSnapshot returns the goals and tasks of the instances that may need something. It is valid until the next call.
 func (sv *services) takeSnapshot(j *job, p *phase) reconcile.Service {
 	snap := &sv.snapshot
 	snap.Service = reconcile.Service{Instances: snap.Instances[:0], PerAgent: j.roster != nil, IsCanary: p.isCanary}
-	snap.tasks, snap.hasRestart = snap.tasks[:0], false
+	snap.tasks, snap.hasRestart, snap.awaitsList = snap.tasks[:0], false, false
 	snap.paced = maxPacedInstances
 	pauseEnd := sv.pauseEnd(j.pace.pause)
 	if pauseEnd != 0 {
 		snap.paced = 0
 	}
 	for i := len(j.slots) - 1; i >= int(j.rec.InstanceAt(p.instances)); i-- { // the highest first
-		sv.addSurplus(j, uint32(i))
+		sv.addSurplus(j, p, uint32(i))
 	}
 	for _, instance := range j.rec.Vacant {
 		if instance < j.rec.InstanceAt(p.instances) {
-			sv.addSurplus(j, instance)
+			sv.addSurplus(j, p, instance)
 		}
 	}
 	if !p.isFrozen {
@@ -53,24 +54,11 @@ func (snap *snapshot) takePaced() bool {
 	return snap.paced >= 0
 }
 
-// addSurplus adds a slot that should have no task.
-func (sv *services) addSurplus(j *job, instance uint32) {
-	if phase := j.summaryOf(instance).phase; phase == slotEmpty || phase == slotStopping {
-		return
-	}
-	isSurplus := func(t *task) bool { return !j.outlastsInstance(t) }
-	if s := j.slot(instance); s.find(isSurplus) != nil && sv.snapshot.takePaced() {
-		sv.addInstance(reconcile.Instance{Number: instance}, s, isSurplus)
-	}
-}
-
 func (sv *services) addWanted(j *job, p *phase) {
 	snap := &sv.snapshot
 	isSettled := sv.settledTest(j, p)
-	hasSurplus := len(snap.Instances) > 0
-	if hasSurplus && p.instances > 0 && j.keepsLastEndpoint() {
-		snap.KeepsLastEndpoint = true
-		isSettled.startingStays = false // a pending task may need its capacity
+	if snap.Serving < snap.Required {
+		isSettled.startingStays = false // a pending task may need the capacity of a surplus one
 	}
 	givenUp := 0
 	for i := range p.instances {
@@ -81,10 +69,10 @@ func (sv *services) addWanted(j *job, p *phase) {
 		instance := j.rec.InstanceAt(position)
 		summary := j.summaryOf(instance)
 		switch isOmitted := isSettled.holds(summary, position); {
-		case isOmitted && summary.phase == slotSteady:
-			snap.Omitted.Ready++
 		case isOmitted:
-			snap.Omitted.Restarting++
+			if summary.phase != slotSteady {
+				snap.Omitted.Restarting++
+			}
 		case summary.phase == slotEmpty && j.startsAllAtOnce(p) && !snap.takePaced():
 			snap.Omitted.Updating++
 		default:
@@ -105,18 +93,10 @@ func (sv *services) addWanted(j *job, p *phase) {
 		snap.Limits = j.limits(p, givenUp)
 		snap.Limits.Restarts = sv.restartAllowance(j, p.instances)
 		snap.StopsBroken = p.stopsBroken
+		snap.ProtectsOnlyInstance = j.target().class.spec.ProtectsOnlyInstance(p.instances) && !j.rollout.isRollback()
 		snap.StopFirst = j.stopFirstVersions()
 		snap.Omitted.Disconnected = sv.absentInstances(j)
 	}
-}
-
-// keepsLastEndpoint reports whether a surplus instance may stand in for those that are unreachable, or that an
-// update has taken down. One that is bound to an agent or to volumes cannot.
-func (j *job) keepsLastEndpoint() bool {
-	isBetweenVersions := j.rollout != nil || j.latest().rec.State == deployFailed
-	mayLackInstances := isBetweenVersions || j.unreachable > 0
-	isBound := j.isPerAgent() || j.target().class.isStateful()
-	return mayLackInstances && !isBound
 }
 
 // startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.
@@ -199,6 +179,7 @@ func (sv *services) observe(t *task) reconcile.Task {
 		Mark:           t.mark(),
 		HasRun:         t.rec.RunningAt != 0,
 		IsStopping:     t.stopping(),
+		IsDraining:     sv.isDraining(t),
 		IsBroken:       sv.countsAsBroken(t),
 		IsWithheld:     t.isWithheld(),
 		IsDisconnected: sv.isDisconnected(t),

@@ -17,6 +17,7 @@ const (
 	slotStarting                  // its only task should stay, and has yet to serve
 	slotSteady                    // its only task should stay, and serves
 	slotStopping                  // its only task is being stopped
+	slotDraining                  // the same, after an optional drain
 	slotChanging                  // several tasks, or one that is marked, unready, unreachable or overlapped
 )
 
@@ -25,6 +26,8 @@ func (s *slot) summarize() slotSummary {
 		return slotSummary{phase: slotEmpty}
 	}
 	switch t := s.live[0]; {
+	case len(s.live) == 1 && t.rec.Waits.GetOptionalDrain() != 0:
+		return slotSummary{slotDraining, t.class.version()}
 	case len(s.live) > 1, t.rec.Replace, t.rec.Overlapped, t.rec.State == taskUnreachable:
 		return slotSummary{phase: slotChanging}
 	case t.stopping():

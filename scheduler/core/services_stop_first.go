@@ -75,6 +75,12 @@ func (sv *services) CanRun(id string, version reconcile.Version) bool {
 	return canRun
 }
 
+// CanOverlap implements reconcile.Placement.
+func (sv *services) CanOverlap(id string, version reconcile.Version) bool {
+	old := sv.taskByID[id]
+	return sv.placer.CanOverlap(old.job.classOf(version).placing, old.rec)
+}
+
 // hasScanBudget reports whether this step may check another stop, which can take a scan of all agents. If not, it
 // schedules the job again.
 func (sv *services) hasScanBudget(j *job) bool {
@@ -143,7 +149,7 @@ func (sv *services) fitsNowhere(t *task) bool {
 func (sv *services) pinnedNeedsCapacity(t, old *task) bool {
 	waited := sv.now - sv.awaitsCapacitySince(t, 0)
 	sv.touchAt(t.job, sv.now+capacityWait)
-	return t.Queued() && t.rec.Pin == old.rec.Agent && (waited >= capacityWait || t.Class().NeedsPortOf(old)) &&
+	return t.Queued() && t.rec.Pin == old.rec.Agent && (waited >= capacityWait || t.Class().NeedsPortOf(old.rec)) &&
 		sv.placer.LacksRoom(t, waited)
 }
 

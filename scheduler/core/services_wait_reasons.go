@@ -27,6 +27,9 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 	case reconcile.Premature:
 		return "postponed: the old task of its instance stops first"
 	case reconcile.Yields:
+		if !j.wantsInstance(t.rec.Instance) {
+			return fmt.Sprintf("%s, and task %s needs its capacity", j.stopReason(), stop.Other)
+		}
 		return fmt.Sprintf("it gets no traffic, and task %s needs its capacity", stop.Other)
 	case reconcile.MoveCancelled:
 		return "the move of its instance was cancelled: there is no capacity while the old task runs"
@@ -135,6 +138,7 @@ func (sv *services) describeInstance(
 		Others:     len(s.live) > 0,
 		StopWait:   stopWait,
 		StopsFirst: r.policy.StopFirst,
+		IsOnly:     r.job.rec.Instances == 1,
 		Pending:    func(rec *record.Task) string { return explain(sv.taskByID[rec.Id]) },
 	}
 	if t := s.onVersion(version); t != nil {

@@ -30,6 +30,7 @@ type job struct {
 	deploys    []*deploy // retained deploys, by number
 	slots      []*slot   // of a service, by instance number
 	stopWait   string    // see services.applyWait
+	awaitsRoom bool      // stopWait is that of the only instance, which stays until its new task has room
 	restartsAt int64     // when an instance last lacked a task that it should have; see isRestartQueued
 	displaced  []uint32  // instances for which places are kept
 	absent     absentCount
@@ -188,8 +189,6 @@ type rollout struct {
 	job    *job
 	deploy *deploy
 	policy *steps.Policy
-
-	switching bool // blue-green: requests should go to the new set
 
 	gateQueriedAt int64 // when the gate was last queried, Unix ms
 	gatePending   bool  // the gate has not responded yet

@@ -110,8 +110,8 @@ func (ts *tasks) stop(t *task, reason string) {
 		return
 	}
 	rec.KillAt = ts.now
-	if rec.Ready {
-		rec.KillAt += t.class.spec.Stop.Drain.Millis()
+	if drain, _ := t.class.spec.Drains(); rec.Ready {
+		rec.KillAt += drain.Millis()
 	}
 	if t.upstream != upstreamUnknown || t.mayGetRequests() { // until the load balancer confirms that it is out
 		if b := balancerOf(t); b != nil {
@@ -239,7 +239,7 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	if wait != "" {
 		return // the next report of its sidecars calls this again
 	}
-	if awaitsRoute(t) {
+	if ts.awaitsRoute(t) || ts.awaitsConfirmation(t) {
 		if !rec.Proven {
 			ts.editTask(t).Proven = true
 			ts.touch(t.job)
@@ -254,6 +254,16 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	ts.recordInstanceReady(t)
 	ts.emitTask(t, "task.ready", "", "")
 	ts.touch(t.job)
+}
+
+// awaitsConfirmation reports whether a task that has waited for its route is now on an agent that is not connected, and
+// would replace a task that serves. If so, it sets a timer.
+func (ts *tasks) awaitsConfirmation(t *task) bool {
+	if !t.rec.Proven || ts.isConfirmed(t) || !t.hasServingSibling() {
+		return false
+	}
+	ts.timers.add(timer{at: ts.now + capacityWait, kind: timerReady, task: t})
+	return true
 }
 
 // markUnready marks a task as not ready, so that it no longer serves.

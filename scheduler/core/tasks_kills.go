@@ -69,7 +69,7 @@ func (ts *tasks) kill(t *task) {
 	if !t.live() || !t.stopping() || !t.launched() {
 		return
 	}
-	due := ts.countsFrom(t.rec.StopAt) + t.rec.KillAt - t.rec.StopAt
+	due := ts.countsFrom(t.rec.StopAt) + t.rec.FirstKillAt() - t.rec.StopAt
 	switch {
 	case due > ts.now:
 		ts.timers.add(timer{at: due, kind: timerKill, task: t})
@@ -156,6 +156,7 @@ func (ts *tasks) enforceDeadline(t *task) {
 		return
 	}
 	t.isPastDeadline = true
+	ts.hasten(t)
 	if t.outlastsGrace() || t.isKillHeld {
 		t.killBackoff, t.killNext = 0, 0
 		ts.kill(t)
@@ -231,5 +232,6 @@ func (ts *tasks) forceKill(t *task) {
 // stopWithoutBlame stops a task for a reason that is not its own fault.
 func (ts *tasks) stopWithoutBlame(t *task, reason string) {
 	ts.editTask(t).Infrastructure = true
+	ts.hasten(t)
 	ts.stop(t, reason)
 }

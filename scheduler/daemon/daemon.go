@@ -307,6 +307,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 			Production: p.Config.Stages.ProductionStages(), Priorities: p.Config.Stages.PriorityByStage(),
 			PreemptAfter:    p.Config.Stages.PreemptAfter.Millis(),
 			Upload:          p.Config.Outputs.Upload(),
+			AnnouncesAll:    p.Config.Announce.Path != "",
 			Preflights:      true,
 			WebhooksPerTeam: p.Config.Webhooks.PerTeam, MaxWebhooks: p.Config.Webhooks.Most,
 			History: p.history != nil, FinishedFor: p.Config.Finished.KeepFor.Millis(),

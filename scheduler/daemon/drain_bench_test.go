@@ -114,7 +114,7 @@ func (d *drainCluster) deploy() {
 		after := api.Duration(m.start)
 		spec := api.Spec{Job: drainedJob(n), Kind: api.KindService, Instances: &instances, Command: "./serve",
 			Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}, Ready: &api.Ready{After: &after},
-			Stop: &api.Stop{Drain: api.Duration(m.stop)}}
+			Stop: &api.Stop{Drain: new(api.Duration(m.stop))}}
 		if m.spare > 0 {
 			spec.Update = &api.Update{StopFirst: true}
 			spec.Availability = &api.Availability{Min: api.Portion(fmt.Sprint(instances - m.spare))}

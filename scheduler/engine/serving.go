@@ -36,7 +36,8 @@ func (v *View) Serving(r *record.Job) []*record.Task {
 // them, by instance and id. If more is true, other tasks may follow without an event.
 func (v *View) Reachable(r *record.Job) (all []*record.Task, more bool) {
 	return v.filterInstances(r, func(t *record.Task) bool {
-		return IsEndpoint(r, t) || isRunning(t) && t.Proven && deployMayServe(r, t)
+		isSwitched := r.Switching != 0 && IsProven(t)
+		return IsEndpoint(r, t) || isSwitched || isRunning(t) && t.Proven && r.GetsTraffic(t)
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/query/plan"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
@@ -46,20 +45,6 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	}
 	if result.Repeated {
 		replayOf(ctx, v).correctDeploy(&out.Body, op, result.Began)
-	}
-	return out, nil
-}
-
-// writeRedeploy is writeDeploy for a rollback, bounce or redeploy, which has no plan that could warn of an outage.
-func (s deployHandlers) writeRedeploy(ctx context.Context, op core.Op) (*opResponse[api.WrittenDeploy], error) {
-	before := s.Scheduler.View()
-	out, err := s.writeDeploy(ctx, op)
-	if err != nil {
-		return nil, err
-	}
-	d := s.Scheduler.View().Deploy(out.Body.Job, out.Body.Number)
-	if isNew := d != nil && before.Deploy(d.Job, d.Number) == nil; isNew {
-		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, plan.OutageWarnings(before, before.Observed, d))
 	}
 	return out, nil
 }
@@ -113,7 +98,7 @@ func (s deployHandlers) rollBack(
 			warnings = append(warnings, undoneRollbackWarnings(v, op.Job)...)
 		}
 	}
-	out, err := s.writeRedeploy(ctx, op)
+	out, err := s.writeDeploy(ctx, op)
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(warnings, out.Body.Warnings)
 	}
@@ -149,7 +134,7 @@ func undoneRollbackWarnings(v *engine.View, job string) []string {
 func (s deployHandlers) bounce(
 	ctx context.Context, in *JobChange, body *api.BounceRequest,
 ) (*opResponse[api.WrittenDeploy], error) {
-	return s.writeRedeploy(ctx, core.Bounce{
+	return s.writeDeploy(ctx, core.Bounce{
 		Job: in.key(), Incremental: body.Incremental, IfMatch: in.revision, Notes: notesOf(body.DeployNotes),
 		Unchecked: body.Unchecked,
 	})
@@ -238,7 +223,7 @@ func (s deployHandlers) redeploy(
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.writeRedeploy(ctx, core.PutJob{
+	out, err := s.writeDeploy(ctx, core.PutJob{
 		Job: job, RedeployOf: number, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace,
 		BasedOn: cmp.Or(body.BasedOn, new(v.IntentRevision(r.Key))), Unchecked: body.Unchecked,
 	})

@@ -330,6 +330,7 @@ func (g *liveRollout) slotWaitReason(i int) string {
 		instance.Old = s.newest
 	}
 	instance.StopWait, instance.StopsFirst = g.job.StopWait, g.policy.StopFirst
+	instance.IsOnly = g.job.Instances == 1
 	if !g.isRollingBack() {
 		instance.Ended = s.ended
 	}

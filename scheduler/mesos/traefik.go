@@ -149,10 +149,6 @@ func forMesosProvider(labels map[string]string, spec *api.Spec) (rewritten map[s
 	if !hasRouters && len(warnings) > 0 { // the provider would make a default router for the remaining labels
 		return withoutTraefikLabels(others), warnings
 	}
-	if hasRouters && (spec.Stop == nil || spec.Stop.Drain == 0) {
-		warnings = append(warnings, "stop.drain is 0s, so Traefik sends requests to tasks that have stopped: "+
-			"set it above the interval at which Traefik polls, such as 15s")
-	}
 	return objects.addTo(others), warnings
 }
 

@@ -57,7 +57,7 @@ func TestTraefik_EveryRouterHasAPortOfItsJob(t *testing.T) {
 	} {
 		spec := &api.Spec{Job: "shop/prod/web", Kind: api.KindService, Labels: traefikLabels(c.given),
 			Ports: strings.Fields(c.ports), PortMappings: map[string]api.PortMapping{"http": {Container: 80}},
-			Stop: &api.Stop{Drain: api.Duration(time.Minute)}}
+			Stop: &api.Stop{Drain: new(api.Duration(time.Minute))}}
 		labels, _ := forMesosProvider(spec.Labels, spec)
 		require.Equal(t, traefikLabels(c.want), labels, c.given)
 		if warnings := LabelWarnings(spec, nil); c.warning == "" {

@@ -39,6 +39,15 @@ func (j *Job) IsWithheld(t *Task) bool {
 	return t.Deploy == j.Withheld || (j.ServingOnly != 0 && j.ServingOnly != t.Deploy)
 }
 
+// GetsTraffic reports whether the ServerSet and the load balancer should have a task once it is ready. They switch to
+// the new set of a blue-green deploy before the endpoints do.
+func (j *Job) GetsTraffic(t *Task) bool {
+	if j.Switching != 0 && j.Switching == j.Withheld {
+		return t.Deploy == j.Switching
+	}
+	return !j.IsWithheld(t)
+}
+
 // HasNewerVolumes reports whether the instance stays on a later generation than gen, which has opened its volumes.
 func (i *Instance) HasNewerVolumes(gen uint32) bool {
 	return i.GetVolumes() > gen && i.Generation != gen

@@ -1138,6 +1138,7 @@ type Job struct {
 	LastRunAt      int64                  `protobuf:"varint,13,opt,name=last_run_at,proto3" json:"last_run_at,omitempty"`         // for a cron: the last instant that was run (Unix seconds)
 	Withheld       uint32                 `protobuf:"varint,14,opt,name=withheld,proto3" json:"withheld,omitempty"`               // deploy whose tasks are not in the endpoints yet (blue-green); 0: none
 	ServingOnly    uint32                 `protobuf:"varint,15,opt,name=serving_only,proto3" json:"serving_only,omitempty"`       // the only deploy whose tasks are in the endpoints (blue-green); 0: all are
+	Switching      uint32                 `protobuf:"varint,22,opt,name=switching,proto3" json:"switching,omitempty"`             // deploy whose set the ServerSet and the load balancer have yet to confirm (blue-green); 0: none
 	Timed          []*Timed               `protobuf:"bytes,16,rep,name=timed,proto3" json:"timed,omitempty"`                      // changes that will be reverted, at most one of each action
 	SkipHealth     bool                   `protobuf:"varint,17,opt,name=skip_health,proto3" json:"skip_health,omitempty"`         // ignore health checks
 	// Deploy numbers up to this one may have been used in an incarnation lost by a restore.
@@ -1307,6 +1308,13 @@ func (x *Job) GetWithheld() uint32 {
 func (x *Job) GetServingOnly() uint32 {
 	if x != nil {
 		return x.ServingOnly
+	}
+	return 0
+}
+
+func (x *Job) GetSwitching() uint32 {
+	if x != nil {
+		return x.Switching
 	}
 	return 0
 }
@@ -2782,7 +2790,6 @@ type Rollout struct {
 	Cause            string                 `protobuf:"bytes,25,opt,name=cause,proto3" json:"cause,omitempty"`                                                                                                  // reason for the rollback
 	Resumed          bool                   `protobuf:"varint,26,opt,name=resumed,proto3" json:"resumed,omitempty"`                                                                                             // the deploy ended a pause of the job; a failure pauses the job again
 	KeepUntil        int64                  `protobuf:"varint,27,opt,name=keep_until,proto3" json:"keep_until,omitempty"`
-	AllAtOnce        bool                   `protobuf:"varint,28,opt,name=all_at_once,proto3" json:"all_at_once,omitempty"`     // a bounce that restarts all instances at once
 	OneByOne         bool                   `protobuf:"varint,29,opt,name=one_by_one,proto3" json:"one_by_one,omitempty"`       // a bounce that restarts instances incrementally
 	GatePassed       bool                   `protobuf:"varint,30,opt,name=gate_passed,proto3" json:"gate_passed,omitempty"`     // in this step
 	PulseMissed      bool                   `protobuf:"varint,31,opt,name=pulse_missed,proto3" json:"pulse_missed,omitempty"`   // waits for the next pulse
@@ -2805,7 +2812,7 @@ type Rollout struct {
 	OldIsDown      bool            `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
 	Unchecked      bool            `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"`             // a user has asked that its stops wait for no preflight
 	SkipsStandby   bool            `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
-	Announced      bool            `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place with announce.wait: its ServerSet has been written
+	Announced      bool            `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place, or of the switch of a blue-green deploy: its ServerSet has been written
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3048,13 +3055,6 @@ func (x *Rollout) GetKeepUntil() int64 {
 		return x.KeepUntil
 	}
 	return 0
-}
-
-func (x *Rollout) GetAllAtOnce() bool {
-	if x != nil {
-		return x.AllAtOnce
-	}
-	return false
 }
 
 func (x *Rollout) GetOneByOne() bool {
@@ -6350,6 +6350,7 @@ type TaskWaits struct {
 	Probation           *Probation `protobuf:"bytes,1,opt,name=probation,proto3" json:"probation,omitempty"`                          // unset unless a deploy has judged its sidecars
 	ReadyWait           string     `protobuf:"bytes,2,opt,name=ready_wait,proto3" json:"ready_wait,omitempty"`                        // why it is not ready, although its checks pass or are skipped
 	KillGrace           *int64     `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"`                 // ms that a user has left it to exit, in place of stop.drain and stop.grace
+	OptionalDrain       int64      `protobuf:"varint,4,opt,name=optional_drain,proto3" json:"optional_drain,omitempty"`               // ms after stop_at that its KILL waits, unless somebody needs it to end; see api.Spec.Drains
 	Secrets             string     `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // see api.Report.SecretsProblem
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -6423,6 +6424,13 @@ func (x *TaskWaits) GetReadyWait() string {
 func (x *TaskWaits) GetKillGrace() int64 {
 	if x != nil && x.KillGrace != nil {
 		return *x.KillGrace
+	}
+	return 0
+}
+
+func (x *TaskWaits) GetOptionalDrain() int64 {
+	if x != nil {
+		return x.OptionalDrain
 	}
 	return 0
 }
@@ -6539,7 +6547,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xdf\x0f\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xfd\x0f\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -6560,7 +6568,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fdecided_through\x18\f \x01(\x03R\x0fdecided_through\x12 \n" +
 	"\vlast_run_at\x18\r \x01(\x03R\vlast_run_at\x12\x1a\n" +
 	"\bwithheld\x18\x0e \x01(\rR\bwithheld\x12\"\n" +
-	"\fserving_only\x18\x0f \x01(\rR\fserving_only\x12.\n" +
+	"\fserving_only\x18\x0f \x01(\rR\fserving_only\x12\x1c\n" +
+	"\tswitching\x18\x16 \x01(\rR\tswitching\x12.\n" +
 	"\x05timed\x18\x10 \x03(\v2\x18.perigee.record.v1.TimedR\x05timed\x12 \n" +
 	"\vskip_health\x18\x11 \x01(\bR\vskip_health\x12\"\n" +
 	"\fdeploy_floor\x18\x12 \x01(\rR\fdeploy_floor\x12\x18\n" +
@@ -6721,7 +6730,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x97\x11\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xfb\x10\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -6757,8 +6766,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aresumed\x18\x1a \x01(\bR\aresumed\x12\x1e\n" +
 	"\n" +
 	"keep_until\x18\x1b \x01(\x03R\n" +
-	"keep_until\x12 \n" +
-	"\vall_at_once\x18\x1c \x01(\bR\vall_at_once\x12\x1e\n" +
+	"keep_until\x12\x1e\n" +
 	"\n" +
 	"one_by_one\x18\x1d \x01(\bR\n" +
 	"one_by_one\x12 \n" +
@@ -6794,7 +6802,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
-	"\x10_instances_after\"\xc3\x04\n" +
+	"\x10_instances_afterJ\x04\b\x1c\x10\x1d\"\xc3\x04\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -7185,7 +7193,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\xb1\x02\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xd9\x02\n" +
 	"\tTaskWaits\x12 \n" +
 	"\vwas_serving\x18d \x01(\bR\vwas_serving\x122\n" +
 	"\x14unconfirmed_endpoint\x18e \x01(\bR\x14unconfirmed_endpoint\x12$\n" +
@@ -7196,7 +7204,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"ready_wait\x12#\n" +
 	"\n" +
 	"kill_grace\x18\x03 \x01(\x03H\x00R\n" +
-	"kill_grace\x88\x01\x01\x12\x18\n" +
+	"kill_grace\x88\x01\x01\x12&\n" +
+	"\x0eoptional_drain\x18\x04 \x01(\x03R\x0eoptional_drain\x12\x18\n" +
 	"\asecrets\x18x \x01(\tR\asecretsB\r\n" +
 	"\v_kill_grace\"\xa2\x01\n" +
 	"\tProbation\x12\x14\n" +

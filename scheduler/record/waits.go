@@ -19,3 +19,6 @@ func (t *Task) ReadyWait() string { return t.Waits.GetReadyWait() }
 func (t *Task) KillGrace() (grace int64, isSet bool) {
 	return t.Waits.GetKillGrace(), t.Waits != nil && t.Waits.KillGrace != nil
 }
+
+// FirstKillAt returns when the first KILL of a stopping task is due, in Unix ms.
+func (t *Task) FirstKillAt() int64 { return max(t.KillAt, t.StopAt+t.Waits.GetOptionalDrain()) }

@@ -178,7 +178,7 @@ func (s *schedulerProcess) announce() {
 		}
 	}
 	for _, j := range s.w.journal.jobRecords {
-		if s.w.journal.waitsToBeAnnounced(j) {
+		if j.Switching != 0 || s.w.journal.waitsToBeAnnounced(j) {
 			in.Deploys[j.Key] = j.Deploy
 		}
 	}

@@ -25,12 +25,9 @@ type deployBounds struct {
 // has its own deploy steps.
 func policyBounds(u *api.Update, instances int, r *record.Rollout) deployBounds {
 	policy := *u
-	if r.GetAllAtOnce() || r.GetOneByOne() {
+	if r.GetOneByOne() {
 		policy.Strategy, policy.Steps, policy.Surge = api.StrategyRolling, nil, ""
-		policy.Batch = api.Portions{"100%"}
-		if r.OneByOne {
-			policy.Batch = api.Portions{"1"}
-		}
+		policy.Batch = api.Portions{"1"}
 	}
 	size, moved := 0, 0
 	for _, target := range policy.Targets(instances) {

@@ -190,8 +190,8 @@ func (c *checks) checkDurableBeforeCall(s *schedulerProcess, call core.Call) {
 		case t.StopAt == 0:
 			c.fail("durable before visible: task %s is killed, and the journal has it as %s and wanted",
 				call.Task, describe(t))
-		case t.KillAt > s.coreAt:
-			c.fail("a KILL waits for the drain: task %s is killed %d ms too early", call.Task, t.KillAt-s.coreAt)
+		case t.FirstKillAt() > s.coreAt:
+			c.fail("a KILL waits for the drain: task %s is killed %d ms too early", call.Task, t.FirstKillAt()-s.coreAt)
 		}
 		c.checkRemovedBeforeKill(call.Task)
 	}

@@ -66,7 +66,7 @@ var traits = []trait{
 		s.Ready = s.Ready.WithCheck(&api.Health{TCP: &api.TCPCheck{Port: "8081"}})
 	}},
 	{"delays", 4, "", func(w *world, s *api.Spec) {
-		s.Stop = &api.Stop{Drain: seconds(w, 1, 8), Grace: new(seconds(w, 5, 20))}
+		s.Stop = &api.Stop{Drain: new(seconds(w, 1, 8)), Grace: new(seconds(w, 5, 20))}
 	}},
 	{"delays", 4, "", func(w *world, s *api.Spec) {
 		s.Restart = &api.Restart{Min: seconds(w, 1, 20), Max: seconds(w, 120, 400), Reset: seconds(w, 90, 400)}

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -206,6 +207,16 @@ func (p *Placer) LimitedEverywhere(cl *Class) bool {
 		}
 	}
 	return true
+}
+
+// CanOverlap reports whether the rules of a class allow one more task on some agent, whatever its free resources.
+func (p *Placer) CanOverlap(cl *Class, old *record.Task) bool {
+	p.prepareRules(cl)
+	needsItsPort := cl.NeedsPortOf(old)
+	return slices.ContainsFunc(p.all, func(a *agent) bool {
+		rejects := func(r *rule) bool { return r.filter != byFixedPort && r.rejects(cl, a) }
+		return !(needsItsPort && a.id == old.Agent) && !slices.ContainsFunc(cl.rules, rejects)
+	})
 }
 
 // FitsNowhere reports whether no agent has capacity for a class whose tasks have been pending for waited ms. Before

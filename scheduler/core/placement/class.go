@@ -115,7 +115,8 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 	cl.isPerAgent = spec.PerAgent
 	cl.timings.timeout = spec.Timeout.Millis()
 	if spec.Stop != nil {
-		cl.drain = spec.Stop.Drain.Millis()
+		drain, _ := spec.Drains() // a victim has no optional one
+		cl.drain = drain.Millis()
 	}
 	cl.reuses = canShareContainer(spec, runtime)
 	for attribute, maximum := range spec.Limits {

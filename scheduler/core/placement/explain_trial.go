@@ -129,6 +129,9 @@ func (t *Trial) StopObstacle(old *record.Task, spec *api.Spec, pin string) strin
 	return t.placer.StopObstacle(stop)
 }
 
+// CanOverlap is Placer.CanOverlap for a counted task.
+func (t *Trial) CanOverlap(old *record.Task) bool { return t.placer.CanOverlap(t.class, old) }
+
 // stopOf returns the stop of a task that its job can spare. spec may be nil.
 func (t *Trial) stopOf(old *record.Task, spec *api.Spec) Stop {
 	if t.olderClasses[old.Deploy] == nil && spec != nil {

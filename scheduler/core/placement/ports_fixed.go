@@ -153,9 +153,8 @@ func (cl *Class) conflictsOnPort(a *agent) bool {
 }
 
 // NeedsPortOf reports whether a task has one of the fixed ports of a class.
-func (cl *Class) NeedsPortOf(t Task) bool {
-	ports := t.Record().Ports
-	return slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return slices.Contains(ports, f.number) })
+func (cl *Class) NeedsPortOf(t *record.Task) bool {
+	return slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return slices.Contains(t.Ports, f.number) })
 }
 
 // missesPortInOffers reports whether an agent's offers lack a fixed port of a class.

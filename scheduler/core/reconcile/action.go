@@ -2,7 +2,7 @@ package reconcile
 
 import "github.com/perigee-sched/perigee/scheduler/core/disruption"
 
-// Action is a Start, a Stop, a Wait or a Swap.
+// Action is a Start, a Stop, a Hasten, a Wait or a Swap.
 type Action interface{ isAction() }
 
 // Start creates a task.
@@ -23,6 +23,9 @@ type Stop struct {
 	Agent string
 }
 
+// Hasten ends the optional drain of a stopping task, since the next task of its instance waits for its end.
+type Hasten struct{ Task string }
+
 // Wait says why a task that should be replaced keeps running.
 type Wait struct {
 	Task   string
@@ -36,10 +39,11 @@ type Wait struct {
 // Swap gives a broken instance the turn of another in the current step. The caller records that, and reconciles again.
 type Swap struct{ Broken, Member uint32 }
 
-func (Swap) isAction()  {}
-func (Start) isAction() {}
-func (Stop) isAction()  {}
-func (Wait) isAction()  {}
+func (Swap) isAction()   {}
+func (Hasten) isAction() {}
+func (Start) isAction()  {}
+func (Stop) isAction()   {}
+func (Wait) isAction()   {}
 
 // Cause is why a task stops.
 type Cause string
@@ -52,7 +56,7 @@ const (
 	Redundant     Cause = "redundant"      // it is a replacement that is not needed any more
 	Postponed     Cause = "postponed"      // it is pending, and the version that has served restarts first
 	Premature     Cause = "premature"      // it is pending, beside a task that no longer allows an overlap
-	Yields        Cause = "yields"         // it gets no traffic, and Other needs its capacity to serve
+	Yields        Cause = "yields"         // it is surplus or gets no traffic, and Other needs its capacity to serve
 	MoveCancelled Cause = "move cancelled" // it has no capacity while Other runs; the caller unmarks Other
 )
 
@@ -66,6 +70,11 @@ const (
 
 func (c Cause) isUpdate() bool { return c == Update || c == UpdateNeedsCapacity }
 
+// IsUnhurried reports whether no task waits for the end of one that stops for this cause.
+func (c Cause) IsUnhurried() bool {
+	return c == Surplus || c == Obsolete || c == Replaced || c == Redundant
+}
+
 // Reason is what a task waits for. It completes the sentence "The task keeps running: …".
 type Reason string
 
@@ -77,8 +86,10 @@ const (
 	ForPlacement    Reason = "its replacement could not start"
 	ForVerdict      Reason = "placement has yet to check its replacement"
 	ForTermination  Reason = "an earlier task of its instance is still stopping"
-	ForEndpoint     Reason = "it is the last endpoint, and stops once one of the remaining instances is ready"
-	ForAgent        Reason = "it may still be running, and its job allows no second task"
+	ForRemaining    Reason = "it is surplus, but too few of the remaining instances serve"
+	ForRoom         Reason = "it is the only instance, and no agent has room for a second task: free some capacity, " +
+		"or set update.max_unavailable to 1 to accept an outage"
+	ForAgent Reason = "it may still be running, and its job allows no second task"
 )
 
 // Placement answers the questions that depend on the cluster. Tasks are given by their IDs.
@@ -87,6 +98,8 @@ type Placement interface {
 	NeedsCapacity(pending, old string) bool
 	// CanRun reports whether any agent could run a version of old's service, if it were idle.
 	CanRun(old string, next Version) bool
+	// CanOverlap reports whether the limits and fixed ports of a version allow a task of it anywhere while old runs.
+	CanOverlap(old string, next Version) bool
 	// CheckStop says whether a task of a version could start once old has stopped.
 	CheckStop(old string, next Version) Verdict
 }

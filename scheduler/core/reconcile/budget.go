@@ -35,7 +35,7 @@ type budget struct {
 func newBudget(s Service, instances []instance) budget {
 	b := budget{Budget: disruption.Budget{
 		UpdateLimit: s.Limits.UpdateUnavailable, Limit: s.Limits.Unavailable, Disconnected: s.Omitted.Disconnected,
-	}}
+	}, isFreeing: s.Omitted.IsFreeing}
 	b.Instances[disruption.Down] = s.Omitted.Updating
 	b.Instances[disruption.Restarting] = s.Omitted.Restarting
 	for i := range instances {

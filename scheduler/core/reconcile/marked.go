@@ -1,7 +1,5 @@
 package reconcile
 
-import "slices"
-
 // replaceMarked takes the next step in replacing a marked task with one of its own version.
 func (r *reconciler) replaceMarked(in *instance, t *Task) {
 	if replacement := in.newest(t.Version); replacement != t {
@@ -9,7 +7,7 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 		return
 	}
 	stopsFirst := r.mustNotOverlap(t.Version, t.Version)
-	delaysReplacement := func(old Task) bool { return old.Version == t.Version && r.delaysStart(in, &old, t.Version) }
+	delaysReplacement := func(old *Task) bool { return old.Version == t.Version && r.delaysStart(in, old, t.Version) }
 	needsItsAgent := stopsFirst || t.IsExclusive || r.service.PerAgent
 	switch {
 	case t.State == Unreachable && needsItsAgent:
@@ -22,7 +20,7 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 		r.stopIfReplaceable(in, t, Marked)
 	case stopsFirst:
 		r.disrupt(in, t, Marked)
-	case slices.ContainsFunc(in.Tasks, delaysReplacement):
+	case r.awaitEnd(in, delaysReplacement):
 		r.wait(t, Marked, ForTermination)
 	default:
 		r.wait(t, Marked, ForReplacement)

@@ -21,6 +21,8 @@ type example struct {
 	isCanary      bool
 	perAgent      bool
 	stopsBroken   bool
+	protects      bool // see Service.ProtectsOnlyInstance
+	required      int  // how many instances have to serve before surplus ones stop
 	limits        *Limits
 	cluster       cluster
 	want          []string
@@ -33,11 +35,14 @@ const (
 	roomy    cluster = iota
 	full             // a new task fits only in the place of an old one
 	tooSmall         // and not even there
+	onePort          // the same as full, because of a fixed port
 )
 
 func (c cluster) NeedsCapacity(_, _ string) bool { return c != roomy }
 
 func (c cluster) CanRun(string, Version) bool { return c != tooSmall }
+
+func (c cluster) CanOverlap(string, Version) bool { return c != onePort }
 
 func (c cluster) CheckStop(string, Version) Verdict {
 	if c == tooSmall {
@@ -53,7 +58,8 @@ var (
 		"unreachable": Unreachable}
 	marks   = map[string]Mark{"restart": Restart, "drain": Drain, "rebalance": Rebalance}
 	reasons = map[Reason]string{ForReplacement: "replacement", ForSurge: "surge", ForAvailability: "availability",
-		ForPlacement: "placement", ForEndpoint: "endpoint", ForTermination: "termination", ForAgent: "agent"}
+		ForPlacement: "placement", ForRemaining: "remaining", ForRoom: "room",
+		ForTermination: "termination", ForAgent: "agent"}
 )
 
 func lookUp[T any](t *testing.T, words map[string]T, word string) T {
@@ -63,7 +69,8 @@ func lookUp[T any](t *testing.T, words map[string]T, word string) T {
 
 func (e example) service(t *testing.T) Service {
 	limits := cmp.Or(e.limits, &Limits{Surge: 1, UpdateUnavailable: 1, Unavailable: 1})
-	s := Service{Limits: *limits, IsCanary: e.isCanary, PerAgent: e.perAgent, StopsBroken: e.stopsBroken}
+	s := Service{Limits: *limits, IsCanary: e.isCanary, PerAgent: e.perAgent, StopsBroken: e.stopsBroken,
+		ProtectsOnlyInstance: e.protects, Required: e.required}
 	if e.stopFirst {
 		s.StopFirst = []Version{1, 2, 3}
 	} else if e.oldStopsFirst {
@@ -76,10 +83,11 @@ func (e example) service(t *testing.T) Service {
 			task := parseTask(t, text)
 			if task.IsDisconnected && task.State == Ready {
 				s.Omitted.Disconnected++
+			} else if task.State == Ready && !task.IsStopping && in.Goal != (Goal{}) {
+				s.Serving++
 			}
 			in.Tasks = append(in.Tasks, task)
 		}
-		s.KeepsLastEndpoint = s.KeepsLastEndpoint || in.Next != None
 		s.Instances = append(s.Instances, in)
 	}
 	return s
@@ -108,6 +116,8 @@ func parseTask(t *testing.T, text string) Task {
 		switch flag {
 		case "stopping":
 			task.IsStopping = true
+		case "draining":
+			task.IsStopping, task.IsDraining = true, true
 		case "broken":
 			task.IsBroken = true
 		case "overlapped":
@@ -129,6 +139,8 @@ func format(action Action) string {
 		return fmt.Sprintf("start %d v%d", a.Instance, a.Version)
 	case Stop:
 		return fmt.Sprintf("stop %s: %s", a.Task, a.Cause)
+	case Hasten:
+		return "hasten " + a.Task
 	case Swap:
 		return fmt.Sprintf("%d takes the turn of %d", a.Broken, a.Member)
 	case Wait:

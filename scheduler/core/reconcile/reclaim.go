@@ -45,12 +45,15 @@ func (r *reconciler) reclaimReplacement(instances []instance) {
 	r.reclaim(owner, spare, pending)
 }
 
-// reclaim stops a spare task if a pending one needs its capacity, and could then start. Both may be nil.
-func (r *reconciler) reclaim(owner *instance, spare, pending *Task) {
+// reclaim stops a spare task if a pending one needs its capacity, and could then start. It reports whether it did.
+// Both tasks may be nil.
+func (r *reconciler) reclaim(owner *instance, spare, pending *Task) bool {
 	if pending == nil || spare == nil || !r.placement.NeedsCapacity(pending.ID, spare.ID) {
-		return
+		return false
 	}
-	if agent := r.placement.CheckStop(spare.ID, pending.Version).Agent; agent != "" {
+	agent := r.placement.CheckStop(spare.ID, pending.Version).Agent
+	if agent != "" {
 		r.stop(owner, spare, Stop{Cause: Yields, Other: pending.ID, Agent: agent})
 	}
+	return agent != ""
 }

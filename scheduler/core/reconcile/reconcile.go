@@ -22,8 +22,8 @@ type reconciler struct {
 	service   Service
 	placement Placement
 	budget    budget
-	// lastEndpoint is the surplus task that keeps running, or nil.
-	lastEndpoint *Task
+	// standIns has the surplus tasks that keep running.
+	standIns map[*Task]bool
 	// isUpdateBlocked means that the budget has refused a stop for an update.
 	isUpdateBlocked bool
 	// nextFits caches Placement.CanRun, which may visit all agents.
@@ -34,7 +34,7 @@ type reconciler struct {
 }
 
 func (r *reconciler) run(instances []instance) {
-	r.lastEndpoint = r.findLastEndpoint(instances)
+	r.standIns = r.findStandIns(instances)
 	for i := range instances {
 		r.stopUnwanted(&instances[i])
 	}
@@ -50,6 +50,7 @@ func (r *reconciler) run(instances []instance) {
 	if r.isUpdateBlocked {
 		r.repair(instances)
 	}
+	r.reclaimStandIn(instances)
 	r.reclaimWithheld(instances)
 	r.reclaimReplacement(instances)
 }
@@ -86,8 +87,8 @@ func (r *reconciler) stopUnwanted(in *instance) {
 			continue
 		}
 		switch replacement := in.readyReplacement(i); {
-		case t == r.lastEndpoint:
-			r.emit(Wait{Task: t.ID, Reason: ForEndpoint, IsForMark: t.Mark != Unmarked})
+		case r.standIns[t]:
+			r.emit(Wait{Task: t.ID, Reason: ForRemaining, IsForMark: t.Mark != Unmarked})
 		case in.Goal == Goal{}:
 			r.stop(in, t, Stop{Cause: Surplus})
 		case replacement != nil:
@@ -130,7 +131,23 @@ func (r *reconciler) ensureTask(in *instance, v Version) {
 
 // awaitsTermination reports whether a stopping task has to end before one of a version starts.
 func (r *reconciler) awaitsTermination(in *instance, v Version) bool {
-	return slices.ContainsFunc(in.Tasks, func(t Task) bool { return r.delaysStart(in, &t, v) })
+	return r.awaitEnd(in, func(t *Task) bool { return r.delaysStart(in, t, v) })
+}
+
+// awaitEnd reports whether an instance has stopping tasks that match, and ends their optional drains.
+func (r *reconciler) awaitEnd(in *instance, matches func(*Task) bool) (found bool) {
+	for i := range in.Tasks {
+		t := &in.Tasks[i]
+		if !matches(t) {
+			continue
+		}
+		found = true
+		if t.IsDraining {
+			t.IsDraining = false
+			r.emit(Hasten{Task: t.ID})
+		}
+	}
+	return found
 }
 
 // delaysStart reports whether t is stopping, and has to end before a task of a version starts. By default it has to, so

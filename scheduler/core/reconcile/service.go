@@ -19,22 +19,24 @@ type Service struct {
 	IsCanary bool
 	// PerAgent means that each instance is bound to an agent, and that none stands in for another.
 	PerAgent bool
-	// KeepsLastEndpoint means that a surplus task keeps running while no wanted instance is available.
-	KeepsLastEndpoint bool
+	// Surplus tasks keep running while fewer than Required wanted instances are Serving.
+	Required, Serving int
+	// ProtectsOnlyInstance means that an update waits for room, rather than stop a task that serves.
+	ProtectsOnlyInstance bool
 	// StopsBroken means that outdated tasks stop once they are broken, ahead of their turn and despite the limits.
 	StopsBroken bool
 }
 
 // Omitted counts instances that Service.Instances lacks.
 type Omitted struct {
-	// Ready ones serve.
-	Ready int
 	// Updating ones have left their old version, and are not ready on the new one.
 	Updating int
 	// Restarting ones are not ready for any other reason.
 	Restarting int
 	// Disconnected ones seem ready, but the master has lost their agents. This includes any in Service.Instances.
 	Disconnected int
+	// IsFreeing means that a surplus task is draining, and about to free its resources.
+	IsFreeing bool
 }
 
 // Limits bound the disruption of a service. All count instances.
@@ -97,6 +99,8 @@ type Task struct {
 	HasRun bool
 
 	IsStopping bool
+	// IsDraining means that it is stopping, and that its signal waits only for the optional drain.
+	IsDraining bool
 	// IsOverlapped means that it is stopping, and that another task of its instance has overlapped with it.
 	IsOverlapped bool
 	// IsBroken means that it is not ready, and unlikely to become so by itself.

@@ -1,34 +1,55 @@
 package reconcile
 
-import (
-	"cmp"
+import "slices"
 
-	"github.com/perigee-sched/perigee/scheduler/core/disruption"
-)
-
-// findLastEndpoint returns a surplus task without which the service would be down, or nil. That happens when a service
-// is scaled down to just the instances that a deploy is replacing.
-func (r *reconciler) findLastEndpoint(instances []instance) *Task {
-	if !r.service.KeepsLastEndpoint || r.service.Omitted.Ready > 0 {
+// findStandIns returns the surplus tasks that keep running, since too few wanted instances serve. If no task is ready
+// at all, one that has served stays, as it may recover first.
+func (r *reconciler) findStandIns(instances []instance) map[*Task]bool {
+	missing := r.service.Required - r.service.Serving
+	if missing <= 0 {
 		return nil
 	}
-	mayServe := func(t *Task) bool { return t.isEstablished() && !t.IsWithheld }
-	serves := func(t *Task) bool { return mayServe(t) && t.State == Ready }
-	var serving, unready, pending *Task
-	for i := range instances {
-		switch in := &instances[i]; {
-		case in.Goal == Goal{}:
-			serving = cmp.Or(find(in.Tasks, serves), serving)
-			unready = cmp.Or(find(in.Tasks, mayServe), unready)
-		case in.availability() == disruption.Available:
-			return nil
-		default:
-			pending = cmp.Or(pending, find(in.Tasks, (*Task).isQueued))
+	standIns := map[*Task]bool{}
+	keep := func(limit int, matches func(*Task) bool) {
+		for i := len(instances) - 1; i >= 0 && len(standIns) < limit; i-- {
+			in := &instances[i]
+			if in.Goal != (Goal{}) || find(in.Tasks, func(t *Task) bool { return standIns[t] }) != nil {
+				continue
+			}
+			if t := find(in.Tasks, func(t *Task) bool { return !t.IsWithheld && matches(t) }); t != nil {
+				standIns[t] = true
+			}
 		}
 	}
-	endpoint := cmp.Or(serving, unready)
-	if endpoint != nil && pending != nil && r.placement.NeedsCapacity(pending.ID, endpoint.ID) {
-		return nil
+	keep(missing, func(t *Task) bool { return t.State == Ready && !t.IsDisconnected })
+	keep(missing, func(t *Task) bool { return t.State == Ready })
+	if r.service.Serving == 0 {
+		keep(1, (*Task).isEstablished)
 	}
-	return endpoint
+	return standIns
+}
+
+// reclaimStandIn stops one stand-in, if that lets a wanted instance start its only task.
+func (r *reconciler) reclaimStandIn(instances []instance) {
+	if len(r.standIns) == 0 || r.service.Omitted.IsFreeing {
+		return
+	}
+	isStopping := func(t Task) bool { return t.IsStopping && t.State != Pending && !t.isAway() }
+	needsPlace := func(t *Task) bool { return t.isQueued() && !t.HasVolumes } // one with volumes has a reservation
+	var pending *Task
+	for i := range instances {
+		in := &instances[i]
+		if slices.ContainsFunc(in.Tasks, isStopping) { // that may free enough
+			return
+		}
+		if pending == nil && in.Goal != (Goal{}) && find(in.Tasks, (*Task).isEstablished) == nil {
+			pending = find(in.Tasks, needsPlace)
+		}
+	}
+	for i := range instances {
+		in := &instances[i]
+		if r.reclaim(in, find(in.Tasks, func(t *Task) bool { return r.standIns[t] }), pending) {
+			return
+		}
+	}
 }

@@ -39,8 +39,25 @@ func (r *reconciler) freeCapacity(in *instance, old, next *Task) {
 		r.wait(old, Update, ForReplacement)
 	case r.stopsFirst(in):
 		r.stopForUpdate(in, old, Update)
+	case r.isProtected(in, old):
+		r.awaitRoom(in, old)
 	default:
 		r.stopForUpdate(in, old, UpdateNeedsCapacity)
+	}
+}
+
+// isProtected reports whether the service would be down without a task, and its job has not accepted that.
+func (r *reconciler) isProtected(in *instance, old *Task) bool {
+	serves := old.State == Ready && !old.IsDisconnected
+	return r.service.ProtectsOnlyInstance && serves && r.placement.CanOverlap(old.ID, in.Next)
+}
+
+// awaitRoom keeps a protected task. If the next version fits nowhere, its pending task says so.
+func (r *reconciler) awaitRoom(in *instance, old *Task) {
+	if r.canRunNext(in, old) {
+		r.wait(old, Update, ForRoom)
+	} else {
+		r.wait(old, Update, ForReplacement)
 	}
 }
 

@@ -18,9 +18,10 @@ type Policy struct {
 	*api.Update // with defaults
 
 	spec       *api.Spec
-	first      bool  // nothing ran before: all instances start together
-	targets    []int // of its steps, cached for a number of instances
-	targetsFor int   // that number
+	batches    *api.Update // has the sizes of the steps
+	first      bool        // nothing ran before: all instances start together
+	targets    []int       // of its steps, cached for a number of instances
+	targetsFor int         // that number
 }
 
 // PolicyOf returns the policy of a deploy. The spec must have its defaults. The policy follows it, except
@@ -35,8 +36,14 @@ func PolicyOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *Policy {
 	if isGroupRollback { // no build system has started it, so none sends pulses
 		u.Pulse = 0
 	}
-	return &Policy{Update: u, spec: spec, first: d.From == 0}
+	batches := u
+	if isBounce(d) && !rec.OneByOne { // the steps of a canary deploy are plain batches then
+		batches = spec.Update
+	}
+	return &Policy{Update: u, spec: spec, batches: batches, first: d.From == 0}
 }
+
+func isBounce(d *record.Deploy) bool { return d.Kind == record.DeployKind_DEPLOY_KIND_BOUNCE }
 
 func updateOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *api.Update {
 	u := *spec.Update
@@ -44,20 +51,16 @@ func updateOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *api.Update
 	case d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE && !rec.IsBefore(): // it only waits for missing instances
 		u.Batch, u.Pulse = api.Portions{"100%"}, 0
 		u.Strategy, u.Steps = api.StrategyRolling, nil
-		return &u
-	case rec.AllAtOnce:
-		u.Batch = api.Portions{"100%"}
-	case rec.OneByOne:
-		u.Batch = api.Portions{"1"}
+	case isBounce(d):
+		if rec.OneByOne {
+			u.Batch, u.Surge = api.Portions{"1"}, ""
+		}
+		u.Strategy, u.Steps = api.StrategyRolling, nil
+		u.OnFailure = api.FailureStops // there is nothing to roll back to
 	case rec.FromPause: // no old instances to compare a canary with
 		u.Batch = api.Portions{"100%"}
 		u.Strategy, u.Steps = api.StrategyRolling, nil
-		return &u
-	default:
-		return &u
 	}
-	u.Strategy, u.Steps, u.Surge = api.StrategyRolling, nil, ""
-	u.OnFailure = api.FailureStops // there is nothing to roll back to
 	return &u
 }
 
@@ -107,7 +110,7 @@ func (p *Policy) Step(index uint32, n int) Step {
 	if p.targets == nil || p.targetsFor != n {
 		p.targets, p.targetsFor = []int{n}, n
 		if !p.first {
-			p.targets = p.Targets(n)
+			p.targets = p.batches.Targets(n)
 		}
 	}
 	s := Step{Index: min(int(index), len(p.targets)-1), Targets: p.targets, number: index + 1}
@@ -153,7 +156,7 @@ func (p *Policy) RollbackBatch(rec *record.Rollout, n int) int {
 		return n
 	}
 	if rec.FromPause { // its instances have started together, but they serve now
-		p = &Policy{Update: p.spec.Update, spec: p.spec}
+		p = &Policy{Update: p.spec.Update, spec: p.spec, batches: p.spec.Update}
 	}
 	size := 1
 	for _, b := range p.Batch {

@@ -88,6 +88,8 @@ type Instance struct {
 	StopWait string
 	// StopsFirst means that Task does not start before Old has ended.
 	StopsFirst bool
+	// IsOnly means that the service has no other instance.
+	IsOnly bool
 	// Pending returns why a task is pending.
 	Pending func(*record.Task) string
 }
@@ -120,6 +122,8 @@ func (i Instance) WaitReason() string {
 		return fmt.Sprintf("instance %d is restarting: %s", i.Number, i.Ended.Message)
 	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures > 1 && i.Ended != nil:
 		return fmt.Sprintf("instance %d is crash-looping: %s", i.Number, i.Ended.Message)
+	case t.State == record.TaskState_TASK_STATE_PENDING && i.IsOnly && keepsOld && i.StopWait != "":
+		return i.StopWait
 	case t.State == record.TaskState_TASK_STATE_PENDING:
 		return strings.TrimSuffix(fmt.Sprintf("instance %d is pending: %s", i.Number, i.Pending(t)), ": ")
 	case t.Proven && i.Balancer:

@@ -69,16 +69,13 @@ func TestWait(t *testing.T) {
 	t.Parallel()
 	o, r, chroot := options(t)
 	c := newCluster(t)
-	const other = "web/prod/other"
-	for _, job := range []string{web, other} {
-		n := c.deploy(job, &api.Announce{ServerSet: "/" + job, Wait: job == web}, false)
-		c.start(job, n, 0)
-		c.change(func() {
-			t := c.task(job, n, 1)
-			t.Ready, t.Proven = false, true
-			c.tasks[job] = append(c.tasks[job], t)
-		}, job)
-	}
+	n := c.deploy(web, &api.Announce{ServerSet: "/" + web}, false)
+	c.start(web, n, 0)
+	c.change(func() {
+		t := c.task(web, n, 1)
+		t.Ready, t.Proven = false, true
+		c.tasks[web] = append(c.tasks[web], t)
+	}, web)
 	l := c.lead(1, o)
 	awaitMembers(t, r, chroot+"/"+web, readyAddresses(c, web)...)
 	ready := func() bool {
@@ -92,7 +89,6 @@ func TestWait(t *testing.T) {
 	now, _, err := r.Members(chroot + "/" + web)
 	require.NoError(t, err)
 	require.Equal(t, members, now, "it is the same member once it is ready")
-	awaitMembers(t, r, chroot+"/"+other, readyAddresses(c, other)[:1]...)
 
 	// The task may have to become ready again.
 	c.change(func() {

@@ -70,7 +70,7 @@ var errNoHome = errors.New("announce.serverset names no ZooKeeper, and the sched
 
 // locate returns where the instances of a spec are announced. ok is false if they are not announced.
 func (p *locator) locate(s *api.Spec) (loc location, ok bool, err error) {
-	if s.Kind != api.KindService || len(s.Ports) == 0 {
+	if !s.IsAnnounced(p.template != "") {
 		return location{}, false, nil
 	}
 	text := ""
@@ -78,8 +78,6 @@ func (p *locator) locate(s *api.Spec) (loc location, ok bool, err error) {
 		text = s.Announce.ServerSet
 	}
 	switch {
-	case text == "" && p.template == "":
-		return location{}, false, nil
 	case text == "":
 		team, stage, name, err := api.ParseJobKey(s.Job)
 		if err != nil {

@@ -16,7 +16,8 @@ type View interface {
 	Job(key string) *record.Job
 	service.Deploys
 	// Reachable returns the tasks in a job's endpoints, and the tasks that only wait for requests to be able to reach
-	// them, sorted by instance and id. If more is true, further tasks may become reachable without a notification.
+	// them, sorted by instance and id; during a blue-green switch, those of both sets. If more is true, further tasks
+	// may become reachable without a notification.
 	Reachable(*record.Job) (all []*record.Task, more bool)
 }
 
@@ -24,7 +25,7 @@ type View interface {
 type claim struct {
 	loc     location
 	members []member // sorted by instance and task
-	waiting uint32   // a change in place that waits until the members are written; 0 if there is none
+	waiting uint32   // a deploy that waits until the members are written; 0 if there is none
 }
 
 // planner determines what to announce for each job.
@@ -41,7 +42,7 @@ type announceSpec struct {
 	err     error // why they cannot be announced
 	ports   []string
 	primary string
-	wait    bool // instances become ready only once they are announced
+	wait    bool // core waits for the announcement, even if it is impossible
 }
 
 // isUsable reports whether instances are announced, and can be. a may be nil.
@@ -62,8 +63,9 @@ func (p *planner) spec(d *record.Deploy) *announceSpec {
 		a.loc, a.enabled, a.err = p.locator.locate(s)
 		a.ports = s.Ports
 		if s.Announce != nil {
-			a.primary, a.wait = s.Announce.Port, s.Announce.Wait
+			a.primary = s.Announce.Port
 		}
+		a.wait = s.IsAnnounced(p.locator.template != "")
 	}
 	if len(p.specs) >= maxSpecs {
 		clear(p.specs)
@@ -82,7 +84,8 @@ type jobPlan struct {
 
 // plan returns the announcements of a job. before has the previous ones. While a deploy moves a job to another
 // location, tasks of the old spec stay at the old one, so that a rollback finds them there. While a change
-// in place waits for its announcement, tasks are at both locations, and either makes a new one ready.
+// in place waits for its announcement, tasks are at both locations, and either makes a new one ready. A
+// blue-green switch replaces the members of one location at once, and leaves those at another until it is confirmed.
 func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	r := v.Job(name)
 	if r == nil {
@@ -101,7 +104,7 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	isWaiting := cur.wait && current.IsInPlace() && r.Deploy != r.Stable
 	if cur.isUsable() {
 		j.claims = []claim{{loc: cur.loc}} // the set exists even without instances
-		if isWaiting {
+		if isWaiting || r.Switching == r.Deploy {
 			j.claims[0].waiting = r.Deploy
 		}
 	}
@@ -131,7 +134,11 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		if isMoving && routing == current {
 			add(t, prev)
 		}
-		if a.isUsable() && (!t.Proven || a.wait) {
+		if !a.isUsable() {
+			continue
+		}
+		isSwitchedAway := r.Switching != 0 && !r.GetsTraffic(t)
+		if isReplaced := isSwitchedAway && cur.isUsable() && a.loc == cur.loc; !isReplaced {
 			add(t, a)
 		}
 	}

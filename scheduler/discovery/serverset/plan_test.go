@@ -25,7 +25,7 @@ func TestPlan_WatchesAMemberUntilItIsReady(t *testing.T) {
 	t.Parallel()
 	const job = "web/prod/shop"
 	spec, err := (&api.Spec{Job: job, Kind: api.KindService, Ports: []string{"http"},
-		Announce: &api.Announce{ServerSet: "zk://zk1/shop", Wait: true}}).Canonical()
+		Announce: &api.Announce{ServerSet: "zk://zk1/shop"}}).Canonical()
 	require.NoError(t, err)
 	p := &planner{owner: func(string) string { return "" }, locator: new(locator), specs: map[string]*announceSpec{}}
 	for _, isReady := range []bool{false, true} {
@@ -51,20 +51,68 @@ func (v canary) Deploy(_ string, number uint32) *record.Deploy {
 }
 
 // A task passes ready.after without an event, and may be one of the stable version.
-func TestPlan_WatchesStartingTasksIfEitherVersionWaits(t *testing.T) {
+func TestPlan_WatchesStartingTasksIfEitherVersionIsAnnounced(t *testing.T) {
 	t.Parallel()
 	const job = "web/prod/shop"
-	specWith := func(wait bool) []byte {
-		spec, err := (&api.Spec{Job: job, Kind: api.KindService, Ports: []string{"http"},
-			Announce: &api.Announce{ServerSet: "zk://zk1/shop", Wait: wait}}).Canonical()
-		require.NoError(t, err)
-		return spec
+	specWith := func(isAnnounced bool) []byte {
+		return specAt(t, job, map[bool]string{true: "zk://zk1/shop"}[isAnnounced])
 	}
 	p := &planner{locator: new(locator), specs: map[string]*announceSpec{}}
-	isWatched := func(stableWaits, currentWaits bool) bool {
-		return p.plan(canary{specs: [2][]byte{specWith(stableWaits), specWith(currentWaits)}}, job, nil).watchTasks
+	isWatched := func(stable, current bool) bool {
+		return p.plan(canary{specs: [2][]byte{specWith(stable), specWith(current)}}, job, nil).watchTasks
 	}
 	require.True(t, isWatched(true, false))
 	require.True(t, isWatched(false, true))
 	require.False(t, isWatched(false, false))
+}
+
+// specAt returns the spec of a service with a ServerSet, or without one for "".
+func specAt(t *testing.T, job, serverSet string) []byte {
+	s := api.Spec{Job: job, Kind: api.KindService, Ports: []string{"http"}}
+	if serverSet != "" {
+		s.Announce = &api.Announce{ServerSet: serverSet}
+	}
+	spec, err := s.Canonical()
+	require.NoError(t, err)
+	return spec
+}
+
+// switching is the view of a blue-green deploy that switches from its first spec to its second.
+type switching struct{ canary }
+
+func (v switching) Job(key string) *record.Job {
+	return &record.Job{Key: key, Stable: 1, Deploy: 2, Withheld: 2, Switching: 2}
+}
+
+func (v switching) Deploy(job string, number uint32) *record.Deploy {
+	d := v.canary.Deploy(job, number)
+	d.Generation = number
+	return d
+}
+
+func (v switching) Reachable(*record.Job) (all []*record.Task, _ bool) {
+	for deploy := range uint32(2) {
+		all = append(all, &record.Task{Deploy: deploy + 1, Ready: true, Ports: []uint32{31000}})
+	}
+	return all, false
+}
+
+func TestPlan_KeepsTheOldSetOfASwitchOnlyInAnotherServerSet(t *testing.T) {
+	t.Parallel()
+	const job = "web/prod/shop"
+	for next, want := range map[string]map[string][]uint32{
+		"zk://zk1/shop":  {"/shop": {2}},
+		"zk://zk1/store": {"/shop": {1}, "/store": {2}},
+	} {
+		p := &planner{owner: func(string) string { return "" }, locator: new(locator), specs: map[string]*announceSpec{}}
+		plan := p.plan(switching{canary{specs: [2][]byte{specAt(t, job, "zk://zk1/shop"), specAt(t, job, next)}}}, job, nil)
+		got := map[string][]uint32{}
+		for _, c := range plan.claims {
+			for _, m := range c.members {
+				got[c.loc.path] = append(got[c.loc.path], m.task.Deploy)
+			}
+		}
+		require.Equal(t, want, got)
+		require.EqualValues(t, 2, plan.claims[0].waiting)
+	}
 }

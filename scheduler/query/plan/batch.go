@@ -29,6 +29,7 @@ func (t *trial) newBatchTrial(n, size int) *batchTrial {
 	b := &batchTrial{trial: t}
 	policy, limits := t.policy(), &b.service.Limits
 	limits.Surge, limits.UpdateUnavailable = policy.MoveLimits(n, size, 0)
+	b.service.ProtectsOnlyInstance = t.spec.ProtectsOnlyInstance(n) && t.readyInstances()[0]
 	if policy.StopFirst {
 		b.service.StopFirst = []reconcile.Version{newVersion}
 		limits.UpdateUnavailable = max(limits.UpdateUnavailable, 1) // checkUnavailable warns if the job can spare nothing
@@ -101,6 +102,11 @@ func (b *batchTrial) reconcile() (hasActed bool) {
 		case reconcile.Stop:
 			b.stopOld(byNumber[instanceOf(a.Task)], a.Cause)
 			hasActed = true
+		case reconcile.Wait:
+			if a.Reason == reconcile.ForRoom && !b.isBlocked {
+				b.isBlocked = true
+				b.warnf("with the resources that are free now, instance %s would keep its old task: %s", a.Task, a.Reason)
+			}
 		}
 	}
 	return hasActed
@@ -148,8 +154,16 @@ func (b *batchTrial) place() bool {
 // NeedsCapacity implements reconcile.Placement.
 func (b *batchTrial) NeedsCapacity(_, _ string) bool { return !b.hasFreed }
 
-// CanRun implements reconcile.Placement. It matters only for broken tasks, and a trial has none.
-func (*batchTrial) CanRun(string, reconcile.Version) bool { return true }
+// CanRun implements reconcile.Placement. A trial has no broken tasks, so this only decides the reason of a wait.
+func (b *batchTrial) CanRun(id string, _ reconcile.Version) bool {
+	old := b.tasksOf(instanceOf(id))[0]
+	return b.StopObstacle(old, b.specOf(old), b.pin) == ""
+}
+
+// CanOverlap implements reconcile.Placement.
+func (b *batchTrial) CanOverlap(id string, _ reconcile.Version) bool {
+	return b.Trial.CanOverlap(b.tasksOf(instanceOf(id))[0])
+}
 
 // CheckStop implements reconcile.Placement. It warns of the first stop that the scheduler would refuse, but allows it,
 // so that the plan can say what the new task lacks.

@@ -32,39 +32,6 @@ func (p *planner) checkRoutes() {
 	}
 }
 
-// checkDrain warns if clients learn only after a delay that an instance stops. Package mesos does so for Traefik, and a
-// balancer confirms each removal before the instance stops.
-func (p *planner) checkDrain() {
-	if p.spec.Kind != api.KindService || p.spec.Stop != nil && p.spec.Stop.Drain > 0 {
-		return
-	}
-	if p.spec.Announce != nil || p.hasLabel("HAPROXY_") || p.replacesWebEndpoints() {
-		p.warnf("stop.drain is 0s, so requests reach instances that have stopped: " +
-			"set it to the time that clients and load balancers need to notice, such as 5s")
-	}
-}
-
-// replacesWebEndpoints reports whether the deploy stops instances that probably serve requests in production. No spec
-// says who reads its endpoints or DNS, so the names of its ports have to tell.
-func (p *planner) replacesWebEndpoints() bool {
-	if p.spec.Balancer != nil || p.hasLabel("traefik.") {
-		return false
-	}
-	hasWebPort := slices.ContainsFunc(p.spec.Ports, func(name string) bool {
-		return name == "http" || name == "https" || name == "grpc"
-	})
-	return hasWebPort && p.isProduction() && len(p.Restarts) > 0 && len(p.readyInstances()) > 0
-}
-
-func (p *planner) hasLabel(prefix string) bool {
-	for label := range p.spec.Labels {
-		if strings.HasPrefix(label, prefix) {
-			return true
-		}
-	}
-	return false
-}
-
 func (p *planner) isForeignService(reference string) bool {
 	name, provider, _ := strings.Cut(reference, "@")
 	for label := range p.spec.Labels {

@@ -41,13 +41,10 @@ func (p *planner) addWarnings() {
 		p.warnf("the readiness check is removed: instances that would fail it get traffic")
 	}
 	p.Warnings = append(p.Warnings, steps.HealthSkipWarnings(p.job, &p.spec)...)
-	p.checkOutage()
 	p.checkKeptSet()
 	p.checkAutoscale()
 	p.checkDeadline()
 	p.checkRoutes()
-	p.checkDrain()
-	p.checkServerSet()
 	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()

@@ -93,7 +93,8 @@ func (w *world) agentsToDeploy(n int) int {
 		return n
 	case w.phase.isBlueGreen:
 		return 2*n + count(w.tasks, w.isReplacement)
-	case w.maxUnavailable() == 0, w.minAvailable() >= w.size(), w.hasOnlyCrashed(w.target()) && !w.stopsFirst():
+	case w.maxUnavailable() == 0, w.minAvailable() >= w.size(), w.hasOnlyCrashed(w.target()) && !w.stopsFirst(),
+		w.protectsOnlyInstance():
 		return n + 1 + count(w.tasks, w.isReplacement)
 	}
 	return n

@@ -1,7 +1,6 @@
 package guarantees
 
 import (
-	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -181,16 +180,7 @@ func scaleUp(w *world) {
 	w.scaleTo(w.size() + 1)
 }
 
-func scaleToOne(w *world) {
-	isPlaced := w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending) && !w.hasTask(0, (*task).isCutOff)
-	hasRoom := w.hasSpareCapacity(0) && !slices.ContainsFunc(w.tasks, (*task).isStopping)
-	canStart := isPlaced || hasRoom
-	mustServe := !w.service.hasVolumes && firstEndpoint(w) != nil && !w.isServed(0) && canStart
-	w.scaleTo(1)
-	if mustServe && w.isBetweenVersions() && !slices.ContainsFunc(w.tasks, (*task).isServing) {
-		w.fail(violation{2, "scaling down between two versions stops the last endpoint"})
-	}
-}
+func scaleToOne(w *world) { w.scaleTo(1) }
 
 func scaleTemporarily(w *world) {
 	scale := &temporaryScale{from: w.size(), to: w.size() + 1, until: w.now.Add(overrideTime)}

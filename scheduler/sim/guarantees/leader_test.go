@@ -220,9 +220,12 @@ func (w *world) announce() {
 	}
 }
 
-// announceChanges confirms the settings of a change in place, which may wait for its ServerSet.
+// announceChanges confirms a blue-green switch, and the settings of a change in place.
 func (w *world) announceChanges(writes []core.Write) {
 	for _, write := range writes {
+		if j, ok := write.Record.(*record.Job); ok && j.Switching != 0 {
+			w.send(core.Announced{Deploys: map[string]uint32{j.Key: j.Switching}})
+		}
 		r, ok := write.Record.(*record.Rollout)
 		if ok && !r.Announced && w.journal[record.DeployKey(r.Job, r.Deploy)].(*record.Deploy).IsInPlace() {
 			w.send(core.Announced{Deploys: map[string]uint32{r.Job: r.Deploy}})

@@ -37,7 +37,7 @@ func (w *world) await(check func() *violation) {
 		if n := w.instancesWith(isUpdated); n > mostUpdated {
 			mostUpdated, began = n, w.now
 		}
-		if w.since(w.changedAt) < quietTime {
+		if w.since(w.changedAt) < quietTime || slices.ContainsFunc(w.tasks, w.isInDefaultDrain) {
 			continue
 		}
 		v := check()
@@ -78,7 +78,7 @@ func (w *world) stall() *violation {
 	}
 	for _, t := range w.tasks {
 		v = cmp.Or(v, w.overdueReplacement(t), w.stalledRescue(t), w.needlessReplacement(t))
-		if t.isRunning() && !w.isLastEndpoint(t) {
+		if t.isRunning() && !w.standsIn(t) {
 			v = cmp.Or(v, w.wrongReadiness(t), w.stalledMove(t), w.leftover(t))
 		}
 	}
@@ -171,14 +171,6 @@ func (w *world) leftover(t *task) *violation {
 		return &violation{1, "two tasks keep serving one instance"}
 	}
 	return nil
-}
-
-// isLastEndpoint reports whether a surplus task is all that keeps a service up in a deploy or a partition.
-func (w *world) isLastEndpoint(t *task) bool {
-	isSurplus := !w.job.Paused && !w.wants(t.Instance) && !w.service.isPinned()
-	hasOther := slices.ContainsFunc(w.tasks, func(o *task) bool { return o != t && o.serves })
-	hasUnreachable := len(w.presumedLost) > 0 || slices.ContainsFunc(w.tasks, (*task).isUnreachable)
-	return isSurplus && (w.isBetweenVersions() || hasUnreachable) && t.hasServed && !hasOther
 }
 
 func (w *world) stalledDeploy() *violation {

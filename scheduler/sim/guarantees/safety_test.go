@@ -23,6 +23,7 @@ func (w *world) checkStep(previous *record.Rollout) {
 		isSkipped := t.isUnreachable() && w.service.isPerAgent // it is updated when its agent returns
 		if t.isStopping() && !t.wasStopping && !isSkipped && !(t.isNeedless && !t.hasServed) {
 			w.checkCause(t)
+			w.checkScaleDown(t)
 			w.checkInterruptedRestart(t)
 		}
 		if t.isActive() && !t.hasServed && !w.phase.isBlueGreen && w.isAbandoned(t) {

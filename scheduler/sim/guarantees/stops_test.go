@@ -13,6 +13,9 @@ func (w *world) checkSignal(p *process) {
 	if t := p.task; t != nil && t.wasReadyAtStop && w.since(t.leftAt) < w.drainTime {
 		w.fail(violation{2, "a process is stopped before the end of stop.drain"})
 	}
+	if p.task != nil {
+		w.checkDefaultDrain(p.task)
+	}
 }
 
 // holdsInstance reports whether a task serves, or would if it were ready again.
@@ -38,6 +41,7 @@ func (w *world) checkStop(t *task) {
 	isUpdated := w.rollout != nil && t.isStoppedFor(w.latest())
 	isMoved := isDrained || t.mustRestart || w.hasTask(t.Instance, isReplacement) // a move can outlast its drain
 	w.checkStopInOutage(t)
+	w.checkOnlyInstance(t)
 	if w.service.isPerAgent && isMoved {
 		w.checkRestartBatch(t)
 		return

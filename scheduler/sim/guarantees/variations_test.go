@@ -95,7 +95,7 @@ var factors = [][]*variation{
 	},
 	{
 		{name: "announced", set: func(s setting) { s.isAnnounced = true }, spec: fields{
-			"announce": fields{"serverset": "/web", "wait": true}, "metrics": fields{"port": "http"}}},
+			"announce": fields{"serverset": "/web"}, "metrics": fields{"port": "http"}}},
 		{name: "extras", set: func(s setting) { s.usesVault, s.usesImages = true, true }, spec: fields{
 			"secrets": fields{"KEY": "vault:kv/shop#key"}, "priority": -1, "user": "nobody", "labels": fields{"tier": "web"},
 			"resources": fields{"disk": "64MiB"},

@@ -113,8 +113,6 @@ func (v *view) latest() *deploy { return v.deploys[len(v.deploys)-1] }
 
 func (v *view) wants(instance uint32) bool { return !v.job.Paused && v.job.HasInstance(instance) }
 
-func (v *view) isBetweenVersions() bool { return v.rollout != nil || v.latest().State == failed }
-
 // awaitsScaling reports whether a spec that needed no deploy has yet to get its verdict.
 func (v *view) awaitsScaling() bool { return v.job.GetScaling().GetState() == inProgress }
 

@@ -1,0 +1,96 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func (c *cluster) servingInstances(job string) (numbers []uint32) {
+	for _, t := range c.ready(job) {
+		numbers = append(numbers, t.Instance)
+	}
+	return numbers
+}
+
+// breakInstance crashes the task of an instance, and all tasks that start from now on.
+func (c *storageCluster) breakInstance(job string, number uint32) {
+	c.fails = func(uint32) bool { return true }
+	c.crash(c.core.jobByKey[job].slot(number).serving().rec)
+}
+
+func (c *storageCluster) repairAll() {
+	c.fails = func(uint32) bool { return false }
+	c.run(70)
+}
+
+func TestScaleDown_KeepsSurplusTasksUntilTheRemainingInstancesServe(t *testing.T) {
+	const four = `"instances":4`
+	for name, tc := range map[string]struct {
+		fields string
+		op     func(*storageCluster) Op
+		kept   []uint32
+		after  []uint32
+	}{
+		"scale": {four, func(*storageCluster) Op { return ScaleJob{Job: frontend, Instances: 1} },
+			[]uint32{1}, []uint32{0}},
+		"deploy": {four, func(c *storageCluster) Op { return c.service(frontend, 1, `"instances":1`) },
+			[]uint32{1}, []uint32{0}},
+		"availability": {four + `,"availability":{"min":2}`,
+			func(*storageCluster) Op { return ScaleJob{Job: frontend, Instances: 2} }, []uint32{1, 2}, []uint32{0, 1}},
+		"enough serve": {four, func(*storageCluster) Op { return ScaleJob{Job: frontend, Instances: 2} },
+			[]uint32{1}, []uint32{0, 1}},
+		"volumes": {four + `,"volumes":[{"name":"data","path":"data","size":"1GiB"}]`,
+			func(*storageCluster) Op { return ScaleJob{Job: frontend, Instances: 1} }, []uint32{1}, []uint32{0}},
+		"zero": {four, func(*storageCluster) Op { return ScaleJob{Job: frontend} }, nil, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := parallelCluster(t, 2)
+			c.must(c.service(frontend, 1, tc.fields))
+			c.breakInstance(frontend, 0)
+			c.must(tc.op(c))
+			c.failOver()
+			c.run(5)
+			require.Equal(t, tc.kept, c.servingInstances(frontend))
+
+			c.repairAll()
+			require.Equal(t, tc.after, c.servingInstances(frontend))
+			require.Empty(t, c.jobRecord(frontend).StopWait)
+		})
+	}
+}
+
+func TestScaleDown_KeepsASurplusTaskAfterATemporaryScale(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(frontend, 1))
+	c.must(ScaleJob{Job: frontend, Instances: 3, Until: c.now + 2*minute})
+	c.breakInstance(frontend, 0)
+	c.run(120)
+	require.Equal(t, []uint32{1}, c.servingInstances(frontend))
+	require.Contains(t, c.jobRecord(frontend).StopWait, "surplus instance 1 keeps running")
+
+	c.crash(c.ready(frontend)[0])
+	require.Empty(t, c.core.jobByKey[frontend].slot(1).live, "it is not restarted")
+}
+
+func TestScaleDown_DoesNotCountOnAnAgentThatHasJustDisconnected(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(frontend, 1, `"instances":3,"limits":{"host":1}`))
+	c.pass(10_000)
+	c.agent(c.ready(frontend)[0].Agent).up = false
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.run(30)
+	require.Equal(t, []uint32{0, 1}, c.servingInstances(frontend))
+}
+
+func TestScaleDown_ASurplusTaskYieldsItsRoom(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 10, `"instances":2`))
+	c.submit(HoldAgents{Hosts: []string{c.ready(frontend)[0].Host}})
+	c.crash(c.ready(frontend)[0])
+	require.Equal(t, []uint32{1}, c.servingInstances(frontend))
+
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.run(20)
+	require.Equal(t, []uint32{0}, c.servingInstances(frontend))
+}
