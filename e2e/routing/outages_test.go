@@ -48,8 +48,8 @@ var outageTable = []outageRow{
 	{system: "Registry", start: startRegistry, rollbackUpdate: stopFirst, drainUpdate: stopFirst,
 		crash: isReplaced, badDeploy: isRolledBack, rollback: isReplaced, drain: isKept("its registry"),
 		rollbackWarning: "cannot be checked: its registry"},
-	{system: "ArtifactServer", start: startArtifactServer, rollbackUpdate: startFirst, drainUpdate: startFirst,
-		crash: isReplaced, badDeploy: isRolledBack, rollback: isReplaced, drain: serves,
+	{system: "ArtifactServer", start: startArtifactServer, rollbackUpdate: stopFirst, drainUpdate: stopFirst,
+		crash: isReplaced, badDeploy: isRolledBack, rollback: isReplaced, drain: isKept("its store"),
 		rollbackWarning: "cannot be checked: its store"},
 	{system: "Database", start: startDatabase, rollbackUpdate: "deadline: 30s", drainUpdate: startFirst,
 		crash: isExplained("readiness check"), badDeploy: isRolledBack, rollback: isNotUndone,
@@ -164,8 +164,6 @@ func (s *singleton) outage() string {
 }
 
 type expectation func(*singleton)
-
-func serves(s *singleton) { require.NotZero(s, s.GetJob(s.job).Tasks.Ready) }
 
 func isReplaced(s *singleton) {
 	s.Await(s.job, "the old task has ended", func() bool { return s.current().EndedAt != nil })

@@ -1,10 +1,8 @@
 package vaultapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -115,19 +113,4 @@ func (c *Client) sendPastLag(ctx context.Context, r request) (*Response, error) 
 		}
 	}
 	return nil, ctx.Err()
-}
-
-// CheckHealth returns an error if Vault is sealed or does not respond. Statuses below 500 come from standbys, and from
-// proxies that hide the path.
-func (c *Client) CheckHealth(ctx context.Context) error {
-	root := Client{URL: c.URL, HTTP: c.HTTP} // only the root namespace has the path
-	_, err := root.Do(ctx, http.MethodGet, "sys/health", nil)
-	e, ok := errors.AsType[*Error](err)
-	switch {
-	case ok && e.Status == http.StatusServiceUnavailable:
-		e.Message = cmp.Or(e.Message, "it is sealed or unavailable")
-	case ok && e.Status != 0 && e.Status < http.StatusInternalServerError:
-		return nil
-	}
-	return err
 }

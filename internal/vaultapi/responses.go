@@ -49,6 +49,9 @@ var responses = []struct {
 	{anyOp, http.StatusForbidden, "", Verdict{Class: retry.Denied}},                        // API
 	{anyOp, http.StatusNotFound, "", Verdict{Class: retry.Missing}},                        // API
 	{anyOp, http.StatusTooManyRequests, "", Verdict{Class: retry.Transient}},               // API
+	// A disaster recovery secondary, and a standby without an active node (474, observed at sys/health).
+	{anyOp, 472, "", Verdict{Class: retry.Transient}},
+	{anyOp, 474, "", Verdict{Class: retry.Transient}},
 	// A Vault Enterprise standby that lags: the status codes in the Vault API docs, as client libraries quote them.
 	{anyOp, http.StatusPreconditionFailed, "", Verdict{Class: retry.Transient}},
 }

@@ -55,7 +55,7 @@ func TestBalancerSettings_FailAStopFirstDeployIfTheyAreRejected(t *testing.T) {
 				respond(r)
 			}
 			if isDown {
-				c.result.Problem = "the load balancer is unavailable"
+				c.fail("the load balancer is unavailable")
 			}
 			c.submit(c.service(frontend, 2, strings.Replace(behindBalancer, "/shop", "/taken", 1), stopFirst))
 			agents.run(40)

@@ -208,7 +208,8 @@ func (js *jobs) recordJobAttention(j *job, c AttentionChange) {
 func (js *jobs) recordSources(op ReportSources) {
 	for _, report := range op.Jobs {
 		if j := js.jobByKey[report.Job]; j != nil && !j.rec.Removing {
-			js.editJob(j).Sources = report.Checks
+			rec := js.editJob(j)
+			rec.Sources, rec.ReadableStores = report.Checks, report.ReadableStores
 		}
 	}
 }

@@ -266,29 +266,22 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 
 // preemptionWait is why a job's task has last been kept from preempting. Each attempt to preempt renews it.
 type preemptionWait struct {
-	reason string
-	until  int64 // Unix ms
+	reason  string
+	until   int64 // Unix ms
+	isFault bool  // of the spec, and no outage
 }
 
-// couldStartOn reports whether a task could get its secrets and images on an agent, so that preempting would help it.
+// couldStartOn reports whether a task could get its secrets and downloads on an agent, so that preempting would help it.
 func (pr *preemption) couldStartOn(t *task, agent string) bool {
-	spec := t.class.spec
-	stop := preflight.Stop{
-		UsesVault:  len(spec.SecretsIn(api.StoreVault)) > 0,
-		UsesImages: spec.NeedsImages(),
-		HasImages:  true,
-	}
-	for _, p := range spec.InImages() {
-		stop.HasImages = stop.HasImages && pr.placer.HasRunImage(agent, api.ImageDigest(*p.Image))
-	}
-	problem, works := pr.runPreflights(stop, t.class)
-	if problem != "" {
+	verdict := pr.runPreflights(pr.needsOf(t.class, pr.copiesOn(agent, t.class, nil)), t.class)
+	if verdict.Problem != "" {
 		t.class.preemptionWait = preemptionWait{
-			reason: "task preempts nothing, since it could not start: " + problem,
-			until:  pr.now + 2*preflight.Interval,
+			reason:  "task preempts nothing, since it could not start: " + verdict.Problem,
+			until:   pr.now + 2*preflight.Interval,
+			isFault: verdict.IsFault,
 		}
 	}
-	return works
+	return verdict.Works
 }
 
 // reasonAt returns the reason, or "" once it has expired.
@@ -302,7 +295,7 @@ func (w preemptionWait) reasonAt(now int64) string {
 // describePreemptionWait returns which outage keeps a job's tasks from preempting, or "".
 func (s *state) describePreemptionWait(j *job) string {
 	for _, d := range j.deploys {
-		if reason := d.class.preemptionWait.reasonAt(s.now); reason != "" && !d.class.isImageGone {
+		if reason := d.class.preemptionWait.reasonAt(s.now); reason != "" && !d.class.preemptionWait.isFault {
 			s.touchAt(j, d.class.preemptionWait.until)
 			return reason
 		}

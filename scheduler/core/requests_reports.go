@@ -107,8 +107,9 @@ type ReportSources struct{ Jobs []JobSources }
 
 // JobSources replaces the recorded checks of a job.
 type JobSources struct {
-	Job    string
-	Checks []*record.SourceCheck
+	Job            string
+	Checks         []*record.SourceCheck
+	ReadableStores []uint64
 }
 
 func (op ReportSources) cost() int              { return max(len(op.Jobs), 1) }

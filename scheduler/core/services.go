@@ -174,7 +174,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		}
 	}
 	if rec.OnlyTask && rec.Home == nil && rec.Retry == nil {
-		rec.Home = record.Optional(sv.agentWithImages(s, cl))
+		rec.Home = record.Optional(sv.agentWithCopies(s, cl))
 	}
 	sv.inheritFailures(rec, cl, s)
 	if rec.OnlyTask && cl.job.isMovingTo(cl) {

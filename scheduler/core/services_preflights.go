@@ -22,9 +22,7 @@ type Preflight struct {
 // ReportPreflight is the result of a Preflight. It comes from the scheduler itself.
 type ReportPreflight struct {
 	Preflight
-	Problem string // names the system; "" if that works
-	// IsImageGone means that the problem is no outage, so that a deploy does not wait beyond its deadline.
-	IsImageGone bool
+	Failures []preflight.Failure // none if the system works
 }
 
 func (ReportPreflight) cost() int                 { return 1 }
@@ -32,10 +30,11 @@ func (ReportPreflight) subject(*requests) subject { return subject{} }
 
 func (op ReportPreflight) apply(rq *requests) (Result, *Error) {
 	if j := rq.jobByKey[op.Job]; j != nil && j.deploy(op.Number) != nil {
-		j.deploy(op.Number).class.preflights[op.System].Finish(rq.now, redactedText(op.Problem))
-		if op.System == preflight.Registry {
-			j.deploy(op.Number).class.isImageGone = op.IsImageGone
+		failures := slices.Clone(op.Failures)
+		for i := range failures {
+			failures[i].Problem = redactedText(failures[i].Problem)
 		}
+		j.deploy(op.Number).class.preflights.Finish(rq.now, op.System, failures)
 		rq.touch(j)
 	}
 	return Result{}, nil
@@ -48,15 +47,10 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 	if !old.isEstablished() || sv.isUnchecked(old, next) {
 		return reconcile.Verdict{}
 	}
-	stop := preflight.Stop{
-		UsesVault:    len(next.spec.SecretsIn(api.StoreVault)) > 0,
-		UsesImages:   next.spec.NeedsImages(),
-		UsesBalancer: next.spec.Balancer != nil,
-		HasImages:    next.spec.NeedsImages() && sv.hasImages(old, next, agent),
-		IsRegistered: old.rec.Ready && old.mayGetRequests(),
-	}
-	problem, works := sv.runPreflights(stop, next)
-	isDeployAtFault := next.isImageGone
+	stop := sv.needsOf(next, sv.copiesFor(old, next, agent))
+	stop.IsRegistered = old.rec.Ready && old.mayGetRequests()
+	verdict := sv.runPreflights(stop, next)
+	problem, works, isDeployAtFault := verdict.Problem, verdict.Works, verdict.IsFault
 	if problem == "" && stop.Needs(preflight.Balancer) && j.upstreams.rec.IsFailing() {
 		problem = "the " + j.upstreams.rec.Problem(sv.now)
 		isDeployAtFault = j.rollout != nil && j.rollout.triesOtherBalancerSettings()
@@ -75,74 +69,34 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 	return reconcile.Verdict{IsDeferred: !works}
 }
 
-// runPreflights requests the checks that are due, and returns the first problem. Without one, results may be missing.
-func (s *state) runPreflights(stop preflight.Stop, next *class) (problem string, allWork bool) {
-	allWork = true
-	for system := range preflight.NumSystems {
-		if !s.cfg.Preflights || !stop.Needs(system) {
-			continue
-		}
-		check := &next.preflights[system]
-		if check.Begin(s.now) {
-			deploy := DeployOf{next.job.rec.Key, next.deploy.rec.Number}
-			s.ready.Preflights = append(s.ready.Preflights, Preflight{deploy, system})
-		}
-		if found, works := check.Result(); !works {
-			problem = cmp.Or(problem, found)
-			allWork = false
-			s.touchAt(next.job, check.DueAt())
-		}
+// needsOf returns what a task of a class needs, on an agent that has the images and artifacts in copies.
+func (s *state) needsOf(next *class, copies map[string]bool) preflight.Stop {
+	spec := next.spec
+	hasLogins := len(spec.Artifacts) > 0 && len(SecretFinder(s.findSecret).Logins(spec)) > 0
+	isCopied := func(digest string) bool { return copies[digest] }
+	return preflight.Stop{
+		UsesVault:    len(spec.SecretsIn(api.StoreVault)) > 0,
+		UsesSecrets:  len(spec.SecretsIn(api.StorePerigee)) > 0 || spec.UsesBuckets() || hasLogins,
+		UsesBalancer: spec.Balancer != nil,
+		Images:       slices.DeleteFunc(imageDigests(spec), isCopied),
+		Artifacts:    slices.DeleteFunc(artifactDigests(spec), isCopied),
 	}
-	return problem, allWork
 }
 
-// hasImages reports whether the agent of old's replacement is known to have all of its images.
-func (sv *services) hasImages(old *task, next *class, agent string) bool {
-	s := old.job.slot(old.rec.Instance)
-	if t := s.onVersion(next.version()); t != nil && t != old && t.launched() {
-		return sv.hasPulled(t.rec.Agent, next, s)
+// runPreflights requests the checks that are due.
+func (s *state) runPreflights(stop preflight.Stop, next *class) preflight.Verdict {
+	if !s.cfg.Preflights {
+		return preflight.Verdict{Works: true}
 	}
-	agent = cmp.Or(agent, old.rec.Agent)
-	mayGoElsewhere := !old.isPinned() && (!prefersSameAgents(old.class, next) || sv.placer.Avoids(agent))
-	return !mayGoElsewhere && sv.hasPulled(agent, next, s)
-}
-
-func prefersSameAgents(a, b *class) bool {
-	return a.spec.Spread == b.spec.Spread && slices.Equal(a.spec.Prefer, b.spec.Prefer)
-}
-
-// agentWithImages returns the agent that the stop of an instance's last version has counted on for its images, or "".
-func (sv *services) agentWithImages(s *slot, next *class) string {
-	if !next.spec.NeedsImages() {
-		return ""
+	verdict, systems := next.preflights.Advance(s.now, stop)
+	for _, system := range systems {
+		deploy := DeployOf{next.job.rec.Key, next.deploy.rec.Number}
+		s.ready.Preflights = append(s.ready.Preflights, Preflight{deploy, system})
 	}
-	old := s.predecessor()
-	if old == nil || old.class.version() == next.version() || !prefersSameAgents(old.class, next) {
-		return ""
+	if !verdict.Works {
+		s.touchAt(next.job, verdict.DueAt)
 	}
-	if agent := cmp.Or(old.rec.GetHeldAgent(), old.rec.Agent); sv.hasPulled(agent, next, s) {
-		return agent
-	}
-	return ""
-}
-
-// hasPulled reports whether the images of a class are known to have run on an agent. An instance's own tasks show that
-// also to a new leader. Once they have expired, a stop only asks the registry.
-func (sv *services) hasPulled(agent string, cl *class, s *slot) bool {
-	pulled := map[string]bool{}
-	for _, t := range slices.Concat(s.live, s.ended) {
-		if t.class != nil && t.rec.Agent == agent && t.rec.RunningAt != 0 {
-			for _, p := range t.class.spec.InImages() {
-				pulled[api.ImageDigest(*p.Image)] = true
-			}
-		}
-	}
-	for _, p := range cl.spec.InImages() {
-		if digest := api.ImageDigest(*p.Image); !pulled[digest] && !sv.placer.HasRunImage(agent, digest) {
-			return false
-		}
-	}
-	return true
+	return verdict
 }
 
 // recordDependencyWait records which other system holds a job up. A deploy's deadline starts over when the wait ends.

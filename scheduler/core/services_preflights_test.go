@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -39,7 +40,9 @@ func withOtherSystems(base *cluster) *dependentCluster {
 }
 
 // fail makes every check report an outage.
-func (c *dependentCluster) fail(problem string) { c.result.Problem = problem }
+func (c *dependentCluster) fail(problem string) {
+	c.result.Failures = []preflight.Failure{{Problem: problem}}
+}
 
 // elapse lets minutes pass on agents that run images.
 func (c *dependentCluster) elapse(minutes int64) {
@@ -65,7 +68,7 @@ func TestPreflight_OnlyAnOutageHoldsTheDeadline(t *testing.T) {
 	for _, isGone := range []bool{false, true} {
 		c := withOtherSystems(newCluster(t, 1))
 		c.deployImage("a")
-		c.result = ReportPreflight{Problem: "no image", IsImageGone: isGone}
+		c.result.Failures = []preflight.Failure{{Problem: "no image", IsFault: isGone}}
 		c.deployImage("b")
 		c.elapse(25)
 		require.Equal(t, []uint32{1}, c.servedDeploys(frontend))
@@ -83,7 +86,7 @@ func TestPreflight_RollbackNeedsTheRegistryOrTheImage(t *testing.T) {
 			c.rack(first.rack, false)
 			c.elapse(1)
 		}
-		c.result.Problem = "the registry is down"
+		c.fail("the registry is down")
 		c.submit(RollBack{Job: frontend})
 		c.elapse(2)
 		require.Equal(t, []uint32{serving}, c.servedDeploys(frontend))
@@ -96,7 +99,7 @@ func TestPreflight_NothingIsPreemptedForATaskThatCouldNotStart(t *testing.T) {
 		c.core.cfg.PreemptAfter, c.core.placer.Preempts = minute, true
 		c.elapse(0)
 		c.submit(c.service(develFiller, 15, onFirst))
-		c.result.Problem = "the registry is down"
+		c.fail("the registry is down")
 		c.submit(c.put(kind, frontend, 4, onFirst, imageField("a")))
 		if kind == "batch" {
 			c.submit(StartRuns{Job: frontend, Runs: []NewRun{{}}})
@@ -107,7 +110,7 @@ func TestPreflight_NothingIsPreemptedForATaskThatCouldNotStart(t *testing.T) {
 		require.Equal(t, reason, c.jobRecord(frontend).DependencyWait)
 		require.Contains(t, c.core.Observe().Pending[frontend][0].Summary, reason)
 
-		c.result.Problem = ""
+		c.result.Failures = nil
 		c.elapse(1)
 		require.Empty(t, c.ready(develFiller), kind)
 		require.Empty(t, c.jobRecord(frontend).DependencyWait)
@@ -201,7 +204,7 @@ func TestPreflight_ANewLeaderRollsBackWithoutTheRegistry(t *testing.T) {
 	c.play(c.list())
 	c.confirmRunning()
 	c.elapse(1)
-	c.result.Problem = "the registry is down"
+	c.fail("the registry is down")
 	c.submit(RollBack{Job: frontend})
 	c.elapse(5)
 	require.Equal(t, []uint32{3, 3}, c.servedDeploys(frontend))
@@ -212,7 +215,7 @@ func TestPreflight_TheReplacementStartsWhereItsImageIs(t *testing.T) {
 	c.renewsOffers = true
 	c.deployImage("a", `"constraints":["host = a5"]`)
 	c.submit(c.service("web/prod/other", 8, `"constraints":["host = a1"]`))
-	c.result.Problem = "the registry is down"
+	c.fail("the registry is down")
 	c.deployImage("a")
 	require.Equal(t, []uint32{2}, c.servedDeploys(frontend))
 	require.Equal(t, "a5", c.ready(frontend)[0].Host)
@@ -221,7 +224,7 @@ func TestPreflight_TheReplacementStartsWhereItsImageIs(t *testing.T) {
 func TestPreflight_ADrainNamesAnImageThatIsGone(t *testing.T) {
 	c := withOtherSystems(newCluster(t, 2))
 	c.deployImage("a")
-	c.result = ReportPreflight{Problem: "no such image", IsImageGone: true}
+	c.result.Failures = []preflight.Failure{{Problem: "no such image", IsFault: true}}
 	c.submit(HoldAgents{Hosts: []string{c.ready(frontend)[0].Host}, Drain: true})
 	c.elapse(2)
 	require.Contains(t, c.jobRecord(frontend).DependencyWait, "no such image")
@@ -255,5 +258,29 @@ func TestRollback_DoesNotGatherInstancesOnTheAgentWithTheCache(t *testing.T) {
 	c.pass(5 * minute)
 	for _, a := range c.agents {
 		require.Len(t, a.tasks, 1)
+	}
+}
+
+func artifactsField(digits ...string) string {
+	var all []string
+	for _, digit := range digits {
+		all = append(all, `{"uri":"https://example.com/`+digit+`.pex","sha256":"`+strings.Repeat(digit, 64)+`"}`)
+	}
+	return `"artifacts":[` + strings.Join(all, ",") + `]`
+}
+
+func TestPreflight_AMissingArtifactHoldsAStop_UnlessTheAgentHasIt(t *testing.T) {
+	for gone, serving := range map[string]uint32{"a": 2, "b": 1} {
+		c := withOtherSystems(newCluster(t, 4))
+		c.submit(c.service(frontend, 1, artifactsField("a"), `"update":{"stop_first":true}`))
+		c.elapse(1)
+		old := c.ready(frontend)[0]
+		c.result.Failures = []preflight.Failure{{Problem: "gone", Digest: strings.Repeat(gone, 64), IsFault: true}}
+		c.submit(c.service(frontend, 1, artifactsField("a", "b"), `"update":{"stop_first":true}`))
+		c.elapse(25)
+		require.Equal(t, []uint32{serving}, c.servedDeploys(frontend))
+		require.Equal(t, old.Host, c.ready(frontend)[0].Host)
+		require.Equal(t, serving == 1, old.Id == c.ready(frontend)[0].Id)
+		require.True(t, c.latestOf(frontend).State.Terminal())
 	}
 }

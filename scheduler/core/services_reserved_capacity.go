@@ -17,7 +17,7 @@ import (
 func (sv *services) keepPlace(old *task, agent string) {
 	sv.editTask(old).HeldAgent = record.Optional(agent)
 	next := old.job.slot(old.rec.Instance).newest()
-	if next != nil && !next.launched() && next.class.spec.NeedsImages() { // the stop may rely on that agent's images
+	if next != nil && !next.launched() && next.class.hasDownloads() { // the stop may rely on that agent's copies
 		sv.editTask(next).Home = record.Optional(agent)
 	}
 	place := sv.addPlace(old, agent)

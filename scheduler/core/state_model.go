@@ -94,8 +94,7 @@ type class struct {
 	volumes      []api.Volume // the persistent ones
 	rollsSecrets bool         // new versions of its secrets are deployed
 
-	preflights     [preflight.NumSystems]preflight.Check
-	isImageGone    bool // by the last check of the registry
+	preflights     preflight.Checks
 	preemptionWait preemptionWait
 
 	artifactReason string // of the last task, which the next ones share

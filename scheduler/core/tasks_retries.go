@@ -84,12 +84,14 @@ func (t *task) ownQuickFailures() int {
 
 // homeAgent returns an agent that is known to have the next attempt's container images, "" if there is none. Elsewhere,
 // the attempt could not start while the registry is down. That is worth one more try where an instance has served.
+// Artifacts count only after a stop, whose preflight may have relied on their copies.
 func (t *task) homeAgent() string {
 	isFirstCrash := t.rec.ReadyAt != 0 && len(t.rec.Retry.GetFailedOn()) == 0
 	hasPulled := t.rec.Started || t.rec.RunningAt != 0
 	mayReturn := !t.mayWorkElsewhere() || isFirstCrash || t.hasProvenAgent()
+	mayNeedCopies := t.class.spec.NeedsImages() || t.stopping() && t.class.hasDownloads()
 	switch {
-	case !t.class.spec.NeedsImages(), t.rec.Moves && t.stopping(): // a move must not end where it began
+	case !mayNeedCopies, t.rec.Moves && t.stopping(): // a move must not end where it began
 		return ""
 	case hasPulled && t.stopping() && t.rec.GetHeldAgent() != "": // the stop has counted on that agent
 		return t.rec.GetHeldAgent()

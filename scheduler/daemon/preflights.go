@@ -8,7 +8,6 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/preflight"
-	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
 const (
@@ -55,11 +54,7 @@ func (p *process) servePreflights(ctx context.Context, queue <-chan core.Preflig
 		case <-ctx.Done():
 			return
 		case request := <-queue:
-			report := core.ReportPreflight{Preflight: request}
-			if err := p.checkSystem(ctx, request); err != nil {
-				report.Problem = err.Error()
-				report.IsImageGone = errors.Is(err, registry.ErrGone)
-			}
+			report := core.ReportPreflight{Preflight: request, Failures: p.runPreflight(ctx, request)}
 			if ctx.Err() == nil {
 				_, _, _ = p.engine.Do(ctx, core.Request{Op: report}) // core repeats a request without a result
 			}
@@ -67,17 +62,29 @@ func (p *process) servePreflights(ctx context.Context, queue <-chan core.Preflig
 	}
 }
 
-func (p *process) checkSystem(ctx context.Context, request core.Preflight) error {
+func (p *process) runPreflight(ctx context.Context, request core.Preflight) []preflight.Failure {
 	ctx, cancel := context.WithTimeout(ctx, preflight.Timeout*time.Millisecond)
 	defer cancel()
+	if request.System == preflight.Registry || request.System == preflight.Artifacts {
+		return p.api.Sources().Preflight(ctx, request)
+	}
+	if err := p.checkSystem(ctx, request); err != nil {
+		return []preflight.Failure{{Problem: err.Error()}}
+	}
+	return nil
+}
+
+// checkSystem checks a system that the scheduler itself uses for a new task. No agent could do better, so every failure
+// holds a stop.
+func (p *process) checkSystem(ctx context.Context, request core.Preflight) error {
 	switch request.System {
 	case preflight.Vault:
 		if p.vault == nil {
 			return errors.New("the scheduler has no access to Vault: set secrets.vault.url")
 		}
 		return p.vault.Probe(ctx, request.Job)
-	case preflight.Registry:
-		return p.api.ProbeImages(ctx, request.DeployOf)
+	case preflight.Secrets:
+		return p.api.ProbeSecrets(request.DeployOf)
 	default:
 		return p.balancers.Probe(ctx)
 	}

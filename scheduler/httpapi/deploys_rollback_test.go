@@ -99,21 +99,16 @@ func testRollback_ChecksArtifactsFirst(t *testing.T) {
 		require.Equal(t, "spec.artifacts[0].uri", p.Errors[0].Location)
 	}
 	require.Empty(t, w.events(index))
-	s.setStatus("/a.pex", http.StatusForbidden)
-	require.Contains(t, w.do("POST", "/v1/jobs/"+shop+"/rollback", ``).problem(http.StatusConflict).Detail,
-		"cannot be checked: its store returned 403")
-
 	s.setStatus("/a.pex", 0)
 	d, err := w.Rollback(ctx, shop, api.RollbackRequest{}, client.WriteOptions{IdempotencyKey: "back"})
 	require.NoError(t, err)
 	require.EqualValues(t, 3, d.Number)
 	require.Equal(t, api.DeployOfRollback, d.Kind)
 	require.EqualValues(t, 1, d.Of)
-	require.Equal(t, []string{"artifact file:///srv/e.pex of deploy 1 was not checked: only agents can see it"},
+	require.Equal(t, []string{"artifact file:///srv/e.pex was not checked: only agents can see it"},
 		d.Warnings)
-	require.ElementsMatch(t, []string{"HEAD /a.pex", "HEAD /get/b.pex", "GET /get/b.pex bytes=0-0",
-		"HEAD /signed/c.pex", "GET /signed/c.pex bytes=0-0",
-		"HEAD /moved/d.pex", "HEAD /d.pex"}, s.setStatus("/a.pex", http.StatusNotFound))
+	require.ElementsMatch(t, []string{"GET /a.pex bytes=0-0", "GET /get/b.pex bytes=0-0", "GET /signed/c.pex bytes=0-0",
+		"GET /moved/d.pex bytes=0-0", "GET /d.pex bytes=0-0"}, s.setStatus("/a.pex", http.StatusNotFound))
 	w.awaitDeployEnd(shop, 3, api.DeploySucceeded)
 
 	second, err := w.Rollback(ctx, shop, api.RollbackRequest{}, client.WriteOptions{IdempotencyKey: "back"})
@@ -202,11 +197,12 @@ func testRollback_ChecksWorkflowTasks(t *testing.T) {
 	s.setStatus("/v1.pex", http.StatusNotFound)
 	p := w.do("POST", "/v1/jobs/growth/prod/report/rollback", "{}").problem(http.StatusConflict)
 	require.Equal(t, "spec.tasks.a.artifacts[0].uri", p.Errors[0].Location)
-	require.Equal(t, []string{"HEAD /v1.pex"}, s.setStatus("", 0), "once for both tasks")
+	require.Equal(t, []string{"GET /v1.pex bytes=0-0"}, s.setStatus("", 0), "once for both tasks")
 }
 
-func TestRollback_NeedsTheStoreOnlyIfItStopsFirst(t *testing.T) {
-	for stopsFirst, status := range map[string]int{"false": http.StatusCreated, "true": http.StatusConflict} {
+// Each stop has its own preflight.
+func TestRollback_BeginsWhileTheStoreIsDown(t *testing.T) {
+	for _, stopsFirst := range []string{"false", "true"} {
 		t.Run(stopsFirst, func(t *testing.T) {
 			bubble.Run(t, func(t *testing.T) {
 				w, s := begin(t), newStore(t)
@@ -216,7 +212,7 @@ func TestRollback_NeedsTheStoreOnlyIfItStopsFirst(t *testing.T) {
 				w.awaitDeployEnd(shop, 2, api.DeploySucceeded)
 				s.setStatus("/a.pex", http.StatusBadGateway)
 				resp := w.do("POST", "/v1/jobs/"+shop+"/rollback", ``)
-				require.Equal(t, status, resp.status, resp.body)
+				require.Equal(t, http.StatusCreated, resp.status, resp.body)
 				require.Contains(t, resp.body, "cannot be checked: its store returned 502")
 			})
 		})

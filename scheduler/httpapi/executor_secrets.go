@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/s3uri"
@@ -61,32 +62,57 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 		_, _, err := s.Scheduler.Do(r.Context(), core.Request{Op: read})
 		return out, err
 	}
-	find := core.SecretFinder(v.Secret)
-	uses, missing := find.Resolve(spec, v.Deploy(t.Job, t.Deploy).Secrets)
-	if len(missing) > 0 {
-		p := newProblem(http.StatusServiceUnavailable, "%s: %s", missing[0].Location, missing[0].Message).
-			withKind("secret-missing").retryAfter(5)
-		p.Errors = missing
-		return nil, p
-	}
-	for name, use := range uses {
-		value, err := s.decryptSecret(v, use)
-		if err != nil {
-			return nil, err
-		}
-		out.Values[name], versions[use.Name] = value, use.Version
-	}
-	logins, loginVersions, err := s.loginsOf(v, spec)
-	if err != nil {
+	if err := s.addStoredSecrets(out, versions, v, spec, v.Deploy(t.Job, t.Deploy)); err != nil {
 		return nil, err
 	}
-	out.Logins = logins
-	maps.Copy(versions, loginVersions)
 	if len(versions)+len(read.Vault) == 0 {
 		return out, nil
 	}
 	_, _, err = s.Scheduler.Do(r.Context(), core.Request{Op: read})
 	return out, err
+}
+
+// addStoredSecrets adds the stored secrets and logins of a deploy to out, and their versions to versions.
+func (s *handlerDeps) addStoredSecrets(
+	out *api.TaskSecrets, versions map[string]uint32, v *engine.View, spec *api.Spec, d *record.Deploy,
+) error {
+	uses, missing := core.SecretFinder(v.Secret).Resolve(spec, d.Secrets)
+	if len(missing) > 0 {
+		p := newProblem(http.StatusServiceUnavailable, "%s: %s", missing[0].Location, missing[0].Message).
+			withKind("secret-missing").retryAfter(5)
+		p.Errors = missing
+		return p
+	}
+	for _, name := range slices.Sorted(maps.Keys(uses)) { // so that the error is always the same
+		use := uses[name]
+		value, err := s.decryptSecret(v, use)
+		if err != nil {
+			return err
+		}
+		out.Values[name], versions[use.Name] = value, use.Version
+	}
+	logins, loginVersions, err := s.loginsOf(v, spec)
+	out.Logins = logins
+	maps.Copy(versions, loginVersions)
+	return err
+}
+
+// ProbeSecrets returns why this scheduler could not give a new task of a deploy its stored secrets, or its buckets.
+func (s *Server) ProbeSecrets(of core.DeployOf) error {
+	v := s.Scheduler.View()
+	d := v.Deploy(of.Job, of.Number)
+	parsed := s.specs.Get(d)
+	if parsed == nil {
+		return nil
+	}
+	err := s.checkBuckets(&parsed.Spec)
+	if err == nil {
+		err = s.addStoredSecrets(&api.TaskSecrets{Values: map[string][]byte{}}, map[string]uint32{}, v, &parsed.Spec, d)
+	}
+	if err != nil {
+		return errors.New(problemOf(err).Detail)
+	}
+	return nil
 }
 
 // authenticateExecutor returns a live task and its spec, if this scheduler leads and the proof is that of the task.
@@ -120,7 +146,7 @@ func (s probeHandlers) authenticateExecutor(v *engine.View, task, proof string) 
 
 // checkBuckets decides whether a task with s3:// artifacts may start. Its executor asks before it opens the cache, and
 // the result does not depend on the store or its credentials.
-func (s probeHandlers) checkBuckets(spec *api.Spec) error {
+func (s *handlerDeps) checkBuckets(spec *api.Spec) error {
 	for _, a := range spec.Artifacts {
 		if !s3uri.Is(a.URI) {
 			continue

@@ -235,9 +235,3 @@ func (s *Server) TokenUses() *tokenuse.Saver { return s.uses.saver }
 
 // Sources returns the checker of images and artifacts that the API asks. The caller runs it.
 func (s *Server) Sources() *sources.Checker { return s.sources }
-
-// ProbeImages returns why agents could not pull the images of a deploy now, as far as their registries tell.
-func (s *Server) ProbeImages(ctx context.Context, d core.DeployOf) error {
-	v := s.Scheduler.View()
-	return s.resolver.ProbeImages(ctx, v, v.Deploy(d.Job, d.Number))
-}

@@ -57,7 +57,7 @@ func (k *knowledge) observeInput(in core.Input) {
 		}
 	case core.Request:
 		if report, ok := in.Op.(core.ReportPreflight); ok {
-			k.working[report.Preflight] = report.Problem == ""
+			k.working[report.Preflight] = len(report.Failures) == 0
 		}
 	case core.Rescinded:
 		delete(k.offers, in.Offer)

@@ -15,7 +15,10 @@ const (
 	systemCycle  = 3
 )
 
-// checkSystem responds to a preflight. A system that is down hangs until the timeout, and some results are lost.
+// hangTime is how long a check of a system that is down takes.
+const hangTime = 5 * time.Second
+
+// checkSystem responds to a preflight. A system that is down hangs, and some results are lost.
 func (s *schedulerProcess) checkSystem(p core.Preflight) {
 	w, leadership := s.w, s.core
 	report, delay := core.ReportPreflight{Preflight: p}, 10*time.Millisecond
@@ -25,7 +28,7 @@ func (s *schedulerProcess) checkSystem(p core.Preflight) {
 		if w.chance(8) {
 			return
 		}
-		report.Problem, delay = "it is down", preflight.Timeout*time.Millisecond
+		report.Failures, delay = []preflight.Failure{{Problem: "it is down"}}, hangTime
 	}
 	w.generated.operations["ReportPreflight"] = true
 	w.after(delay, func() {

@@ -33,7 +33,7 @@ type rejectedLogin struct {
 // roleGate serializes the logins of one role. Vault locks a role after five failed logins, and a secret_id can expire
 // at any moment, so even five concurrent logins would be too many.
 type roleGate struct {
-	hasFailed atomic.Bool // the last login
+	succeededAt atomic.Pointer[time.Time] // the last login; nil if it has failed
 
 	lock     chan struct{}            // guards the fields below
 	rejected map[string]rejectedLogin // by fingerprint
@@ -77,7 +77,6 @@ func (v *Vault) wrappedLogin(ctx context.Context, files Files, name string) (str
 		fmt.Appendln(nil, v.URL, v.Namespace, l.path(), l.RoleID, l.SecretID, files.modified.UnixNano())))
 	last := v.loadRejection(g, fingerprint)
 	if time.Now().Before(last.retryAt) {
-		g.hasFailed.Store(true)
 		return "", rejection(name, last.message)
 	}
 	if arrived.Before(g.errUntil) {
@@ -87,9 +86,10 @@ func (v *Vault) wrappedLogin(ctx context.Context, files Files, name string) (str
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginTimeout)
 	defer cancel()
 	token, err := v.client(files).WrappedLogin(ctx, l.path(), l.body(), wrapTTL)
-	g.hasFailed.Store(err != nil)
+	g.succeededAt.Store(nil)
 	switch verdict := vaultapi.Classify(err); {
 	case err == nil:
+		g.succeededAt.Store(new(time.Now()))
 		if last.message != "" {
 			v.forgetRejection(g, fingerprint)
 		}

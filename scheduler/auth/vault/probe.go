@@ -1,22 +1,40 @@
 package vault
 
-import "context"
+import (
+	"context"
+	"time"
 
-// Probe returns why a new task of a job could not log in now, as far as that shows without using up a login.
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const (
+	// probeTask is the task in the identity token of a probe.
+	probeTask = "preflight"
+	// recentLogin is how long an AppRole's login stands in for a probe, so that a drain of many jobs needs few.
+	recentLogin = 2 * time.Second
+	// revokeTimeout bounds the disposal of a probe's token.
+	revokeTimeout = 2 * time.Second
+)
+
+// Probe logs in as a new task of a job would, and returns the same error. Only the active node of a Vault cluster can
+// respond to that.
 func (v *Vault) Probe(ctx context.Context, job string) error {
 	files := v.Files()
-	name, hasAppRole := files.Logins.nameFor(job)
-	if !hasAppRole {
-		if err := v.checkJWT(files, name); err != nil {
-			return err
+	if name, hasAppRole := files.Logins.nameFor(job); hasAppRole {
+		if at := v.gate(files.Logins[name]).succeededAt.Load(); at != nil && time.Since(*at) < recentLogin {
+			return nil
 		}
 	}
-	if err := v.client(files).CheckHealth(ctx); err != nil {
+	token, err := v.logInTask(ctx, files, &record.Task{Id: probeTask, Job: job})
+	if err != nil {
 		return err
 	}
-	if !hasAppRole || !v.gate(files.Logins[name]).hasFailed.Load() {
-		return nil
+	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
+	defer cancel()
+	client := v.client(files)
+	client.Token = token
+	if _, err := client.Unwrap(ctx); err == nil {
+		_ = client.Revoke(ctx) // otherwise it expires
 	}
-	_, err := v.wrappedLogin(ctx, files, name) // no task may be left to find out that it works again
-	return err
+	return nil
 }

@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -15,21 +16,25 @@ import (
 
 // faultyVault is a Vault without sockets, for the fake clock.
 type faultyVault struct {
-	health, login int // statuses; with 0, it hangs
-	logins        int
+	login  int // its status; with 0, it hangs
+	logins int
+	others []string // paths of the other requests
 }
 
 func (f *faultyVault) RoundTrip(r *http.Request) (*http.Response, error) {
-	status := f.health
-	if r.URL.Path != "/v1/sys/health" {
+	status := http.StatusOK
+	if strings.HasSuffix(r.URL.Path, "/login") {
 		status = f.login
 		f.logins++
+	} else {
+		f.others = append(f.others, r.URL.Path)
 	}
 	if status == 0 {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}
-	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(`{"wrap_info": {"token": "t"}}`))}, nil
+	const body = `{"wrap_info": {"token": "t"}, "auth": {"client_token": "u"}}`
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
 func (f *faultyVault) process(cache string) *Vault {
@@ -39,17 +44,38 @@ func (f *faultyVault) process(cache string) *Vault {
 
 var shopTask = &record.Task{Job: "shop/prod/api"}
 
-func TestProbe_UsesNoLogin(t *testing.T) {
-	for status, works := range map[int]bool{200: true, 429: true, 403: true, 502: false, 503: false} {
-		f := &faultyVault{health: status}
-		require.Equal(t, works, f.process("").Probe(t.Context(), shopTask.Job) == nil, status)
-		require.Zero(t, f.logins)
+func TestProbe_LogsIn(t *testing.T) {
+	sign := func(context.Context, *record.Task, string) (string, error) { return "signed", nil }
+	for name, job := range map[string]string{"AppRole": shopTask.Job, "JWT": "web/prod/api"} {
+		for _, status := range []int{400, 403, 429, 472, 474, 503} {
+			synctest.Test(t, func(t *testing.T) {
+				f := &faultyVault{login: 200}
+				v := f.process("")
+				v.JWT = &JWT{Path: "jwt", Role: "{team}", Sign: sign}
+				require.NoError(t, v.Probe(t.Context(), job), name)
+				require.Equal(t, []string{"/v1/sys/wrapping/unwrap", "/v1/auth/token/revoke-self"}, f.others, name)
+				f.login = status
+				time.Sleep(recentLogin)
+				require.Error(t, v.Probe(t.Context(), job), "%s %d", name, status)
+			})
+		}
 	}
+}
+
+func TestProbe_SharesARecentLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &faultyVault{login: 200}
+		v := f.process("")
+		for range 3 {
+			require.NoError(t, v.Probe(t.Context(), shopTask.Job))
+		}
+		require.Equal(t, 1, f.logins)
+	})
 }
 
 func TestRejectedLogin_IsRetriedSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, cache := &faultyVault{health: 200, login: 400}, t.TempDir()
+		f, cache := &faultyVault{login: 400}, t.TempDir()
 		var v *Vault
 		for range 120 {
 			v = f.process(cache)

@@ -1,7 +1,7 @@
 // Package vault logs in to HashiCorp Vault for tasks, each as its team.
 //
 // Logins are response-wrapped: the scheduler gets a single-use token that the task's executor unwraps. So no scheduler
-// sees a task's token or secrets.
+// sees a task's token or secrets. It unwraps only the tokens of its own checks, to revoke them.
 package vault
 
 import (

@@ -32,7 +32,7 @@ func downloadsOf(spec *api.Spec) (keys []string) {
 	}
 	for _, a := range spec.Artifacts {
 		if a.SHA256 != "" {
-			keys = append(keys, api.JobKey(spec.Job).Team()+" "+spec.User+" "+a.SHA256)
+			keys = append(keys, artifactKey(spec, a.SHA256))
 		}
 	}
 	var distinct []string
@@ -42,6 +42,10 @@ func downloadsOf(spec *api.Spec) (keys []string) {
 		}
 	}
 	return distinct
+}
+
+func artifactKey(spec *api.Spec, sha256 string) string {
+	return api.JobKey(spec.Job).Team() + " " + spec.User + " " + sha256
 }
 
 // RememberCached notes that the agent of a launched task has its images and artifacts.
@@ -136,4 +140,9 @@ func (s *search) isAsGood(a, found *agent) bool {
 // HasRunImage reports whether this leader has seen a task run on an agent in the image with a digest.
 func (p *Placer) HasRunImage(agentID, digest string) bool {
 	return slices.Contains(p.cachedOn[digest], p.agents[agentID])
+}
+
+// HasRunArtifact is HasRunImage for an artifact of a spec.
+func (p *Placer) HasRunArtifact(agentID string, spec *api.Spec, sha256 string) bool {
+	return slices.Contains(p.cachedOn[artifactKey(spec, sha256)], p.agents[agentID])
 }

@@ -102,7 +102,7 @@ func (w *world) downFor(system preflight.System) time.Duration {
 func (w *world) checkSystem(p core.Preflight) {
 	report := core.ReportPreflight{Preflight: p}
 	if w.downFor(p.System) > 0 {
-		report.Problem = "it is down"
+		report.Failures = []preflight.Failure{{Problem: "it is down"}}
 	}
 	w.send(core.Request{Op: report})
 }

@@ -104,11 +104,6 @@ func (m *Mirror) Find(ctx context.Context, image Image) (string, error) {
 	return name, m.checkPull(ctx, image.Job, name)
 }
 
-// CheckExists returns nil if the mirror still has a copy. The error continues a sentence that begins with the copy.
-func (m *Mirror) CheckExists(ctx context.Context, name string) error {
-	return m.Images.CheckExistsAs(ctx, m.PushLogin(), name)
-}
-
 // target opens a job's repository for writing.
 func (m *Mirror) target(job string) (*registry.Repository, error) {
 	login := m.PushLogin()

@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
@@ -107,7 +108,8 @@ func TestCopy_WritesWhatMesosReads(t *testing.T) {
 	require.NotEqual(t, got.Layers[0].Digest, got.Layers[2].Digest, "Mesos would skip the repeated layer")
 	require.Equal(t, got.Layers[3].Digest, got.Layers[4].Digest)
 	target.CollectGarbage()
-	require.NoError(t, m.CheckExists(t.Context(), must(m.Find(t.Context(), image))))
+	require.Equal(t, probe.Readable,
+		m.Images.Probe(t.Context(), must(m.Find(t.Context(), image)), m.PushLogin(), probe.Full).Outcome)
 	for _, l := range got.Layers {
 		require.Equal(t, types.DockerLayer, l.MediaType)
 		require.True(t, bytes.HasPrefix(must(os.ReadFile(target.BlobFile(l.Digest))), gzipMagic))

@@ -24,15 +24,6 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-// ErrGone continues a sentence about an image that its registry no longer has.
-var ErrGone = errors.New("is gone: its registry returned 404")
-
-// IsDown reports whether an error says that a registry is temporarily unavailable.
-func IsDown(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && e.Down
-}
-
 func errorf(format string, args ...any) error { return &Error{Message: fmt.Sprintf(format, args...)} }
 
 // statusOf returns the status with which a registry rejected a request, or 0 if it did not respond.

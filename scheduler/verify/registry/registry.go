@@ -178,37 +178,6 @@ func (c *Client) digestOf(ctx context.Context, r *reference, login Login) (diges
 	return digest, err
 }
 
-// CheckExists returns nil if the registry still has an image with a digest. The error continues a sentence that begins
-// with the image.
-func (c *Client) CheckExists(ctx context.Context, job, image string) error {
-	if local, _ := c.findLocal(ctx, image); local != nil { // otherwise the registry decides
-		return nil
-	}
-	return c.CheckExistsAs(ctx, c.Login(job, api.ImageRegistry(image)), image)
-}
-
-// CheckExistsAs is CheckExists with a given login.
-func (c *Client) CheckExistsAs(ctx context.Context, login Login, image string) error {
-	r, err := parseReference(image)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	err = c.withPuller(r, login, func(p *remote.Puller) error {
-		_, err := p.Head(ctx, r.repository.Digest(r.digest))
-		return err
-	})
-	switch {
-	case err == nil:
-		return nil
-	case classify(err) == retry.Missing:
-		return ErrGone
-	}
-	isDown := classify(err) == retry.Transient
-	return &Error{Down: isDown, Message: "cannot be checked: its registry " + describeFailure(err)}
-}
-
 // withPuller calls f with the cached puller for a repository, which reuses the connection and token of earlier
 // requests. If the registry denies access, it may require another login by now, so f is retried with a new puller.
 func (c *Client) withPuller(r *reference, login Login, f func(*remote.Puller) error) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
@@ -286,16 +287,23 @@ func TestResolve_NamesLikeDocker(t *testing.T) {
 	require.Contains(t, rejection(t, c, "Site/site").Message, "not the name of an image")
 }
 
-func TestCheckExists(t *testing.T) {
+func TestProbe(t *testing.T) {
 	t.Parallel()
 	r, c := registrytest.Start(t), registry.New(registry.Options{Transport: loopback{}})
 	image, digest := r.Push("site:1", app)
-	require.NoError(t, c.CheckExists(t.Context(), "web/prod/site", image+"@"+digest))
-	require.EqualError(t, c.CheckExists(t.Context(), "web/prod/site", image+"@sha256:"+strings.Repeat("0", 64)),
-		"is gone: its registry returned 404")
+	expect := func(digest string, outcome probe.Outcome, detail string) {
+		t.Helper()
+		for _, depth := range []probe.Depth{probe.Light, probe.Full} {
+			require.Equal(t, probe.Result{Outcome: outcome, Detail: detail},
+				c.Probe(t.Context(), image+"@"+digest, registry.Login{}, depth))
+		}
+	}
+	expect(digest, probe.Readable, "")
+	expect("sha256:"+strings.Repeat("0", 64), probe.Gone, "is gone: its registry returned 404")
 	r.Intercept(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
-	require.EqualError(t, c.CheckExists(t.Context(), "web/prod/site", image+"@"+digest),
-		"cannot be checked: its registry returned 502")
+	expect(digest, probe.Down, "cannot be checked: its registry returned 502")
+	r.Intercept(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("RateLimit-Remaining", "0;w=21600") })
+	expect(digest, probe.Down, "cannot be pulled: its registry's pull limit is used up")
 }
 
 // loopback is a transport that reaches only this machine.

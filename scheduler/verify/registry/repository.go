@@ -81,20 +81,6 @@ func (r *Repository) Manifest(ctx context.Context, ref string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(download{resp.Body, r}, maxResponse))
 }
 
-// CheckManifest returns nil if the repository has an image. It sends HEAD, which downloads nothing.
-func (r *Repository) CheckManifest(ctx context.Context, digest string) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	r.client.mu.Lock()
-	hadSession := r.client.sessions[r.sessionKey] != nil
-	r.client.mu.Unlock()
-	_, err := r.send(ctx, http.MethodHead, r.url("manifests/"+digest), nil)
-	if e, ok := errors.AsType[*RequestError](err); ok && e.Class == retry.Denied && hadSession {
-		_, err = r.send(ctx, http.MethodHead, r.url("manifests/"+digest), nil) // with a new session
-	}
-	return err
-}
-
 // PutManifest stores a Docker schema 2 manifest under a tag.
 func (r *Repository) PutManifest(ctx context.Context, tag string, manifest []byte) error {
 	_, err := r.send(ctx, http.MethodPut, r.url("manifests/"+tag), bytes.NewReader(manifest))

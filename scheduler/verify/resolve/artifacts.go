@@ -8,49 +8,48 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
+	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/secret"
-	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/internal/s3err"
 	"github.com/perigee-sched/perigee/internal/s3uri"
 	"github.com/perigee-sched/perigee/internal/storelogin"
+	"github.com/perigee-sched/perigee/internal/urlexpiry"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
 const (
-	// checkTimeout bounds the check of one artifact in its store, and checksTimeout all checks for a
-	// deploy.
-	checkTimeout, checksTimeout = 5 * time.Second, 20 * time.Second
-	// maxChecks is the number of concurrent checks.
-	maxChecks = 4
+	// checkTimeout bounds one request to a store.
+	checkTimeout = 5 * time.Second
 	// maxRedirects is the number of redirects that a check follows.
 	maxRedirects = 5
 )
 
-// The results of ProbeArtifact. Their texts continue a sentence about the artifact.
-var (
-	ErrArtifactGone       = errors.New("is gone")
-	ErrArtifactDenied     = errors.New("cannot be checked") // agents may have access that schedulers lack
-	ErrArtifactNotGranted = s3uri.ErrNotGranted
-	ErrStoreDown          = errors.New("cannot be checked")
-)
-
-// ProbeArtifact checks, without downloading it, that the team of a program can get an artifact. An error other than
-// those above says nothing about the artifact.
-func (r *Resolver) ProbeArtifact(ctx context.Context, v *engine.View, program *api.Spec, uri string) error {
+// ProbeArtifact checks that the team of a program can get an artifact. It downloads at most one byte.
+func (r *Resolver) ProbeArtifact(
+	ctx context.Context, v *engine.View, program *api.Spec, uri string, depth probe.Depth,
+) probe.Result {
 	if u, err := url.Parse(uri); err != nil || !isRemote(u) {
-		return errors.New("was not checked: only agents can see it")
+		return probe.Result{Detail: "was not checked: only agents can see it"}
 	}
 	if err := r.checkGrant(program, uri); err != nil {
-		return err
+		return probe.Result{Outcome: probe.NotGranted, Detail: err.Error()}
 	}
-	return newArtifactChecker(r.Stores).check(ctx, uri, r.ArtifactLogin(v, program, uri))
+	login := r.ArtifactLogin(v, program, uri)
+	// S3 confirms archived objects, and those whose key it may not use, to HEAD. Other servers reject only HEAD.
+	if depth == probe.Light && !s3uri.Is(uri) {
+		result, status := r.requestArtifact(ctx, http.MethodHead, uri, login)
+		if mayRejectHead := result.Outcome.IsFault() || status == http.StatusNotImplemented; !mayRejectHead {
+			return result
+		}
+	}
+	result, _ := r.requestArtifact(ctx, http.MethodGet, uri, login)
+	return result
 }
 
 // ArtifactLogin returns a secret that is equal for programs that get the same result from ProbeArtifact.
@@ -76,112 +75,74 @@ func isHTTP(u *url.URL) bool { return u.Scheme == "http" || u.Scheme == "https" 
 
 func isRemote(u *url.URL) bool { return isHTTP(u) || u.Scheme == s3uri.Scheme }
 
-// artifactChecker checks whether artifacts still exist.
-type artifactChecker struct {
-	client      *http.Client
-	needsStores bool // a store that is down is a problem, not a warning
-}
-
-func newArtifactChecker(transport http.RoundTripper) artifactChecker {
-	return artifactChecker{client: &http.Client{Transport: transport, Timeout: checkTimeout,
-		CheckRedirect: func(r *http.Request, via []*http.Request) error {
-			if len(via) > maxRedirects {
-				return fmt.Errorf("it redirects more than %d times", maxRedirects)
-			}
-			return redirect.WithoutCredentials(r, via)
-		}}}
-}
-
-// findMissing checks each artifact of a deploy. It returns problems for artifacts that are gone or denied, and
-// warnings for those that the scheduler cannot reach. logins has the team's logins, by host.
-func (s artifactChecker) findMissing(
-	ctx context.Context, artifacts []api.Artifact, deploy uint32, logins map[string]string,
-) (problems []api.ProblemField, warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, checksTimeout)
-	defer cancel()
-	errs := make([]error, len(artifacts))
-	var checks errgroup.Group
-	checks.SetLimit(maxChecks)
-	for i, a := range artifacts {
-		u, err := url.Parse(a.URI)
-		if err != nil || !isRemote(u) {
-			warnings = append(warnings, fmt.Sprintf("artifact %s of deploy %d was not checked: only agents can see it",
-				secret.MaskURL(a.URI), deploy))
-			continue
-		}
-		checks.Go(func() error {
-			errs[i] = s.check(ctx, a.URI, logins[u.Host])
-			return nil
-		})
-	}
-	_ = checks.Wait() // each check has its own error
-	for i, err := range errs {
-		if errors.Is(err, ErrStoreDown) && !s.needsStores {
-			warnings = append(warnings, outageWarning("artifact "+secret.MaskURL(artifacts[i].URI), err))
-		} else if err != nil {
-			problems = append(problems, api.ProblemField{Location: strict.Index("spec.artifacts", i) + ".uri",
-				Value:   secret.MaskURL(artifacts[i].URI),
-				Message: fmt.Sprintf("artifact %s %v", secret.MaskURL(artifacts[i].URI), err)})
-		}
-	}
-	return problems, warnings
-}
-
-// check returns nil if the store has the artifact, and otherwise an error with its response. Some stores reject HEAD,
-// or need a separate signature for it; then check requests one byte with GET.
-func (s artifactChecker) check(ctx context.Context, uri, login string) error {
-	err := s.request(ctx, http.MethodHead, uri, login)
-	if err == nil || errors.Is(err, ErrArtifactGone) || errors.Is(err, ErrStoreDown) {
-		return err
-	}
-	return s.request(ctx, http.MethodGet, uri, login)
-}
-
-// classifyResponse returns what a store's response says about an artifact.
-func classifyResponse(method string, resp *http.Response) error {
-	var kind error
-	switch status := resp.StatusCode; {
-	case status >= 200 && status <= 299, status == http.StatusRequestedRangeNotSatisfiable: // the artifact is empty
-		return nil
-	case status == http.StatusNotFound, status == http.StatusGone:
-		kind = ErrArtifactGone
-	case status == http.StatusNotImplemented && method == http.MethodHead:
-		kind = errors.ErrUnsupported
-	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
-		kind = ErrStoreDown
-	case status == http.StatusUnauthorized, status == http.StatusForbidden, s3err.Parse(resp).Class == retry.Expired:
-		kind = ErrArtifactDenied
-	default:
-		kind = errors.New("cannot be checked")
-	}
-	return fmt.Errorf("%w: its store returned %d", kind, resp.StatusCode)
-}
-
-func (s artifactChecker) request(ctx context.Context, method, uri, login string) error {
-	r, err := http.NewRequestWithContext(ctx, method, api.EscapeQuery(uri), nil)
+// requestArtifact returns the result of one request, and its status; 0 without a response.
+func (r *Resolver) requestArtifact(ctx context.Context, method, uri, login string) (probe.Result, int) {
+	req, err := http.NewRequestWithContext(ctx, method, api.EscapeQuery(uri), nil)
 	if err != nil {
-		return fmt.Errorf("cannot be checked: %w", err)
+		return probe.Result{Detail: "was not checked: its URL is invalid"}, 0
 	}
-	r.Header.Set("User-Agent", "perigee")
-	storelogin.Set(r, login) // the client sends it to no other host
+	req.Header.Set("User-Agent", "perigee")
+	storelogin.Set(req, login) // the client sends it to no other host
 	if method == http.MethodGet {
-		r.Header.Set("Range", "bytes=0-0")
+		req.Header.Set("Range", "bytes=0-0")
 	}
-	resp, err := s.client.Do(r)
-	var (
-		netErr net.Error
-		urlErr *url.Error
-	)
-	switch {
-	case err == nil:
-		defer resp.Body.Close()
-		err = classifyResponse(method, resp)
-		_, _ = io.CopyN(io.Discard, resp.Body, 1024) // reuse the connection if the rest is short
-		return err
-	case errors.As(err, &netErr) && netErr.Timeout():
-		return fmt.Errorf("%w: its store did not respond in %s", ErrStoreDown, checkTimeout)
-	case errors.As(err, &urlErr):
-		err = urlErr.Err // the caller adds the URI
+	resp, err := (&http.Client{Transport: r.Stores, Timeout: checkTimeout, CheckRedirect: checkRedirect}).Do(req)
+	if err != nil {
+		return probe.Outage(describeRequestError(err)), 0
 	}
-	return fmt.Errorf("%w: %w", ErrStoreDown, err)
+	defer resp.Body.Close()
+	result := judgeArtifact(uri, resp, time.Now())
+	_, _ = io.CopyN(io.Discard, resp.Body, 1024) // reuse the connection if the rest is short
+	return result, resp.StatusCode
+}
+
+func checkRedirect(r *http.Request, via []*http.Request) error {
+	if len(via) > maxRedirects {
+		return fmt.Errorf("it redirects more than %d times", maxRedirects)
+	}
+	return redirect.WithoutCredentials(r, via)
+}
+
+func describeRequestError(err error) string {
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+		return fmt.Sprintf("its store did not respond in %s", checkTimeout)
+	}
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		return urlErr.Err.Error() // the caller adds the URI
+	}
+	return err.Error()
+}
+
+// judgeArtifact refines probe.Judge with what only artifacts have: redirects, S3's error codes, and URLs that expire.
+func judgeArtifact(uri string, resp *http.Response, now time.Time) probe.Result {
+	result := probe.Judge("store", resp.StatusCode, resp.Header, now)
+	if result.Outcome == probe.Readable && isSignInPage(uri, resp) {
+		return probe.Outage("its store redirects to a web page, which may ask for a login")
+	}
+	if result.Outcome != probe.Denied {
+		return result
+	}
+	if at, ok := urlexpiry.Of(uri); ok && at.Before(now) {
+		return probe.Result{Outcome: probe.Expired, Detail: "is refused: its URL expired at " + at.Format(time.RFC3339)}
+	}
+	cause := s3err.Parse(resp)
+	isAboutOurSettings := s3uri.Is(uri) || cause.PerObject
+	if cause.Code != "" && cause.Class == retry.Transient {
+		return probe.Outage(cause.Error())
+	}
+	if cause.Code != "" && cause.Advice != "" && isAboutOurSettings {
+		result.Detail += fmt.Sprintf(" (%s): %s", cause.Code, cause.Advice)
+		if cause.Class == retry.Final {
+			result.Outcome = probe.Unusable
+		}
+	}
+	return result
+}
+
+// isSignInPage reports whether a request for a file that is no web page was redirected to one.
+func isSignInPage(uri string, resp *http.Response) bool {
+	name, _, _ := strings.Cut(uri, "?")
+	wasRedirected := resp.Request != nil && resp.Request.Response != nil
+	return wasRedirected && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") &&
+		!strings.HasPrefix(path.Ext(name), ".htm")
 }

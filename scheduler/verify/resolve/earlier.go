@@ -1,18 +1,14 @@
 package resolve
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
-	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
 // This file resolves the specs of earlier deploys, for rollbacks and runs.
@@ -113,64 +109,4 @@ func (r *Resolver) reverify(ctx context.Context, v *engine.View, d *record.Deplo
 		lookups[u.Task] = results[i].Lookup
 	}
 	return admit.Restore(d.Spec, units[0].Workflow, lookups)
-}
-
-// findGone returns the artifacts and images of a deploy that no longer exist, and warnings for any that it could not
-// check. It checks each only once, since the tasks of a workflow often share them.
-func (r *Resolver) findGone(
-	ctx context.Context, v *engine.View, spec *api.Spec, d *record.Deploy,
-) (problems []api.ProblemField, warnings []string) {
-	seen, checker, copies := map[string]bool{}, newArtifactChecker(r.Stores), r.storedCopies(v, d)
-	// Before a task stops first, core checks the registry, but not the stores of artifacts.
-	current := r.Specs.Get(v.Deploy(d.Job, v.Job(d.Job).GetDeploy()))
-	checker.needsStores = stopsFirst(new(spec.WithDefaultsOf(d.Edition()))) ||
-		current != nil && stopsFirst(&current.Spec)
-	firstSeen := func(name string) bool {
-		dup := seen[name]
-		seen[name] = true
-		return !dup
-	}
-	for prefix, program := range spec.Programs() {
-		if firstSeen(fmt.Sprint(urisOf(program.Artifacts))) {
-			missing, unknown := checker.findMissing(ctx, program.Artifacts, d.Number, r.Logins(v, program))
-			for _, p := range missing {
-				p.Location = "spec." + prefix + strings.TrimPrefix(p.Location, "spec.")
-				problems = append(problems, p)
-			}
-			warnings = append(warnings, unknown...)
-		}
-		for _, p := range program.InImages() {
-			if !firstSeen(*p.Image) {
-				continue
-			}
-			pulled := cmp.Or(copies[*p.Image], *p.Image)
-			if err := r.checkExists(ctx, spec.Job, pulled); registry.IsDown(err) {
-				warnings = append(warnings, outageWarning("image "+pulled, err))
-			} else if err != nil {
-				problems = append(problems, api.ProblemField{
-					Location: "spec." + prefix + p.Path,
-					Value:    *p.Image,
-					Message:  fmt.Sprintf("image %s %v", pulled, err),
-				})
-			}
-		}
-	}
-	return problems, slices.Compact(warnings)
-}
-
-// stopsFirst takes a spec with its defaults.
-func stopsFirst(spec *api.Spec) bool {
-	return spec.Kind == api.KindService && spec.Update.StopFirst
-}
-
-// outageWarning describes an image or artifact whose server is down. That must not block the repair of a service.
-func outageWarning(subject string, err error) string {
-	return fmt.Sprintf("%s %v; until that changes, tasks can start only on agents that have it", subject, err)
-}
-
-func urisOf(artifacts []api.Artifact) (all []string) {
-	for _, a := range artifacts {
-		all = append(all, a.URI)
-	}
-	return all
 }

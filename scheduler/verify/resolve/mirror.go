@@ -209,11 +209,3 @@ func (r *Resolver) bypassWarnings(v *engine.View, d *record.Deploy) []string {
 	}
 	return nil
 }
-
-// checkExists checks an image that agents pull, which may be a copy.
-func (r *Resolver) checkExists(ctx context.Context, job, image string) error {
-	if r.Mirror != nil && r.Mirror.Contains(image) {
-		return r.Mirror.CheckExists(ctx, image)
-	}
-	return r.Images.CheckExists(ctx, job, image)
-}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/urlexpiry"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
@@ -23,11 +24,11 @@ func Attention(v *engine.View, specs *directory.Specs, job *record.Job) []api.At
 		return nil
 	}
 	// A deploy may have replaced a source since its check.
-	lost := slices.DeleteFunc(sourcesOf(v, specs, job), func(s source) bool { return !isLost(recorded(job, s.id())) })
+	lost := slices.DeleteFunc(sourcesOf(v, specs, job), func(s source) bool { return !isLost(recorded(job.Sources, s.id())) })
 	if len(lost) == 0 {
 		return nil
 	}
-	check := recorded(job, lost[0].id())
+	check := recorded(job.Sources, lost[0].id())
 	message := check.Problem
 	if len(lost) > 1 {
 		message += fmt.Sprintf(" (and %s)", english.Plural(len(lost)-1, "more source", "more sources"))
@@ -35,7 +36,7 @@ func Attention(v *engine.View, specs *directory.Specs, job *record.Job) []api.At
 	d := api.Diagnosis{Cause: diagnose.Sentence(message),
 		Consequence: "Tasks start only on agents that have cached it.",
 		NextStep:    "Give the job access to it again."}
-	if advice := remedy(job, lost[0], Outcome(check.Loss)); advice != "" {
+	if advice := remedy(job, lost[0], probe.Outcome(check.Loss)); advice != "" {
 		d.NextStep = diagnose.Sentence(advice)
 		if strings.HasPrefix(advice, redeployCommand(job)) {
 			d.NextStep, d.Command = "Redeploy the job, which resolves its images again.", "perigee redeploy "+job.Key
@@ -51,20 +52,20 @@ func Attention(v *engine.View, specs *directory.Specs, job *record.Job) []api.At
 func redeployCommand(job *record.Job) string { return "`perigee redeploy " + job.Key + "`" }
 
 // remedy returns "" if the problem's own text has one.
-func remedy(job *record.Job, s source, loss Outcome) string {
+func remedy(job *record.Job, s source, loss probe.Outcome) string {
 	_, hasTag := registry.Tagged(s.image)
 	_, isPresigned := urlexpiry.Of(s.location)
 	switch {
-	case loss == notGranted:
+	case loss == probe.NotGranted, loss == probe.Unusable:
 		return ""
-	case loss == denied && strings.HasPrefix(s.location, "s3:"):
+	case loss == probe.Denied && strings.HasPrefix(s.location, "s3:"):
 		return "upload it again, or ask an operator to check the scheduler's access to the bucket"
-	case loss == denied && !isPresigned:
+	case loss == probe.Denied && !isPresigned:
 		return fmt.Sprintf("restore it or its permissions, or store a login with `perigee secret set %s/logins %s=-`",
 			api.JobKey(job.Key).Team(), s.store)
 	case s.deploy != job.Deploy:
 		return fmt.Sprintf("complete deploy %d, since only the instances of deploy %d need it", job.Deploy, s.deploy)
-	case loss == expired, loss == denied:
+	case loss == probe.Expired, loss == probe.Denied:
 		return "deploy it with s3://, or another URL that does not expire"
 	case !s.isImage():
 		return "upload it again, or deploy another build"

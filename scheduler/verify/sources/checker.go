@@ -39,7 +39,7 @@ func New(e Engine, resolver *resolve.Resolver, log *slog.Logger) *Checker {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Checker{engine: e, prober: prober{resolver}, log: log, cancel: cancel, saving: semaphore.NewWeighted(1)}
 	c.queue = newQueue(ctx, func(ctx context.Context, t target) (result, bool) {
-		return c.prober.probe(ctx, e.View(), t)
+		return c.prober.probeIfCurrent(ctx, e.View(), t)
 	})
 	return c
 }
@@ -111,8 +111,10 @@ func (c *Checker) saveBatch(ctx context.Context, jobs []jobTargets) (rest []jobT
 		if !isChecked(v, job) || deployIDs(v, job) != jobs[0].deploys {
 			continue
 		}
-		if checks := c.judgeAll(job, jobs[0].targets); !slices.Equal(checks, job.Sources) {
-			op.Jobs = append(op.Jobs, core.JobSources{Job: job.Key, Checks: checks})
+		checks := c.judgeAll(job, jobs[0].targets)
+		stores := readableStores(job, jobs[0].targets, checks)
+		if !slices.Equal(checks, job.Sources) || !slices.Equal(stores, job.ReadableStores) {
+			op.Jobs = append(op.Jobs, core.JobSources{Job: job.Key, Checks: checks, ReadableStores: stores})
 		}
 	}
 	if len(op.Jobs) > 0 {
@@ -125,7 +127,7 @@ func (c *Checker) saveBatch(ctx context.Context, jobs []jobTargets) (rest []jobT
 func (c *Checker) judgeAll(job *record.Job, targets []target) (checks []*record.SourceCheck) {
 	for _, t := range targets {
 		last, _ := c.queue.last(t)
-		if check := judge(t.source, recorded(job, t.id()), last); check != nil {
+		if check := judge(t.source, recorded(job.Sources, t.id()), last); check != nil {
 			checks = append(checks, check)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -16,24 +17,24 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		source   source
-		outcomes []Outcome
-		loss     Outcome
+		outcomes []probe.Outcome
+		loss     probe.Outcome
 	}{
-		{"deleted", artifact, []Outcome{readable, gone}, gone},
-		{"revoked after an outage", artifact, []Outcome{readable, unknown, denied}, denied},
-		{"down", artifact, []Outcome{readable, unknown}, ""},
-		{"never readable", artifact, []Outcome{denied, gone}, ""},
-		{"expired before the first check", artifact, []Outcome{expired}, expired},
-		{"deleted, then down", artifact, []Outcome{readable, gone, unknown}, gone},
-		{"restored", artifact, []Outcome{readable, gone, readable}, ""},
-		{"grant removed", artifact, []Outcome{notGranted}, notGranted},
-		{"granted again while down", artifact, []Outcome{notGranted, unknown}, ""},
-		{"image deleted before the first check", image, []Outcome{gone}, gone},
-		{"image pushed again for another job", pinnedLater, []Outcome{gone}, ""},
+		{"deleted", artifact, []probe.Outcome{probe.Readable, probe.Gone}, probe.Gone},
+		{"revoked after an outage", artifact, []probe.Outcome{probe.Readable, probe.Unknown, probe.Denied}, probe.Denied},
+		{"down", artifact, []probe.Outcome{probe.Readable, probe.Unknown}, ""},
+		{"never readable", artifact, []probe.Outcome{probe.Denied, probe.Gone}, ""},
+		{"expired before the first check", artifact, []probe.Outcome{probe.Expired}, probe.Expired},
+		{"deleted, then down", artifact, []probe.Outcome{probe.Readable, probe.Gone, probe.Unknown}, probe.Gone},
+		{"restored", artifact, []probe.Outcome{probe.Readable, probe.Gone, probe.Readable}, ""},
+		{"grant removed", artifact, []probe.Outcome{probe.NotGranted}, probe.NotGranted},
+		{"granted again while down", artifact, []probe.Outcome{probe.NotGranted, probe.Unknown}, ""},
+		{"image deleted before the first check", image, []probe.Outcome{probe.Gone}, probe.Gone},
+		{"image pushed again for another job", pinnedLater, []probe.Outcome{probe.Gone}, ""},
 	} {
 		var check *record.SourceCheck
 		for i, outcome := range c.outcomes { // each from another leader
-			r := result{outcome: outcome, at: time.Unix(int64(i+1), 0), wasReadable: outcome == readable}
+			r := result{Result: probe.Result{Outcome: outcome}, at: time.Unix(int64(i+1), 0), wasReadable: outcome == probe.Readable}
 			check = judge(c.source, check, r)
 			require.Same(t, check, judge(c.source, check, r), "%s: a result is written once", c.name)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -102,10 +103,10 @@ func (s *scanner) findDue(v *engine.View, jobs []jobTargets, now time.Time) (due
 		job := v.Job(j.job)
 		for _, t := range j.targets {
 			last, isPending := s.queue.last(t)
-			check := judge(t.source, recorded(job, t.id()), last)
+			check := judge(t.source, recorded(job.Sources, t.id()), last)
 			isOld := now.Sub(time.UnixMilli(check.GetCheckedAt())) >= checkInterval
 			// A login or grant that has not been tried since may be the repair.
-			mayBeRepaired := last.at.UnixMilli() < check.GetCheckedAt() && isAboutAccess(Outcome(check.GetLoss()))
+			mayBeRepaired := last.at.UnixMilli() < check.GetCheckedAt() && isAboutAccess(probe.Outcome(check.GetLoss()))
 			hasLostGrant := last.at.IsZero() && t.lacksGrant() // fails each start, and its check sends no request
 			if isPending {
 				hasPending = true
@@ -118,7 +119,7 @@ func (s *scanner) findDue(v *engine.View, jobs []jobTargets, now time.Time) (due
 	return slices.SortedFunc(maps.Values(byKey), oldestFirst), hasPending
 }
 
-func isAboutAccess(loss Outcome) bool { return loss == denied || loss == notGranted }
+func isAboutAccess(loss probe.Outcome) bool { return loss == probe.Denied || loss == probe.NotGranted }
 
 // checkMaintenance checks the jobs on agents that drain for Mesos's maintenance schedule, since no request to the
 // API plans their drains.

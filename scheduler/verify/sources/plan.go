@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
@@ -30,7 +31,7 @@ func (c *Checker) PlanWarnings(ctx context.Context, v *engine.View, spec *api.Sp
 	var checks []<-chan struct{}
 	for _, s := range slices.DeleteFunc(set.list, source.isImage) {
 		t := c.prober.targetOf(v, spec.Job, s)
-		if last, _ := c.queue.last(t); last.outcome == readable && last.isRecent() {
+		if last, _ := c.queue.last(t); last.Outcome == probe.Readable && last.isRecent() {
 			continue
 		}
 		targets = append(targets, t)
@@ -41,7 +42,7 @@ func (c *Checker) PlanWarnings(ctx context.Context, v *engine.View, spec *api.Sp
 	}
 	await(ctx, planWait, checks)
 	for _, t := range targets {
-		if last, _ := c.queue.last(t); last.isRecent() && last.outcome != unknown && last.outcome != readable {
+		if last, _ := c.queue.last(t); last.isRecent() && last.Outcome.IsFault() {
 			warnings = append(warnings, planWarning(spec.Kind, t.source, last))
 		}
 	}
@@ -53,8 +54,8 @@ func planWarning(kind api.Kind, s source, r result) string {
 	if kind == api.KindService {
 		subject = "new tasks"
 	}
-	problem := fmt.Sprintf("artifact %s %s", secret.MaskURL(s.location), r.detail)
-	if r.outcome == denied {
+	problem := fmt.Sprintf("artifact %s %s", secret.MaskURL(s.location), r.Detail)
+	if r.Outcome == probe.Denied {
 		return fmt.Sprintf("%s; %s will fail, unless the store admits agents but not schedulers", problem, subject)
 	}
 	return fmt.Sprintf("%s will fail, since %s", subject, problem)

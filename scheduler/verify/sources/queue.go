@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
@@ -27,7 +28,7 @@ const (
 // queue runs checks within the limits of their stores, and keeps their results. It is safe for concurrent use.
 type queue struct {
 	ctx     context.Context // of all checks, which outlive the requests that wait for them
-	probe   func(context.Context, target) (result, bool)
+	send    func(context.Context, target) (result, bool)
 	slots   *semaphore.Weighted
 	running sync.WaitGroup
 
@@ -61,8 +62,8 @@ const (
 	urgent  urgency = true
 )
 
-func newQueue(ctx context.Context, probe func(context.Context, target) (result, bool)) *queue {
-	return &queue{ctx: ctx, probe: probe, slots: semaphore.NewWeighted(maxConcurrent),
+func newQueue(ctx context.Context, send func(context.Context, target) (result, bool)) *queue {
+	return &queue{ctx: ctx, send: send, slots: semaphore.NewWeighted(maxConcurrent),
 		entries: map[key]*entry{}, stores: map[string]*store{}}
 }
 
@@ -148,7 +149,7 @@ func (q *queue) check(t target) result {
 		return result{}
 	}
 	defer q.slots.Release(1)
-	r, ok := q.probe(q.ctx, t)
+	r, ok := q.send(q.ctx, t)
 	if ok && q.ctx.Err() == nil {
 		r.at = time.Now()
 	}
@@ -160,17 +161,33 @@ func (q *queue) finish(s *store, t target, r result) (hasBacklog bool) {
 	defer q.mu.Unlock()
 	e := q.entries[t.key]
 	if !r.at.IsZero() {
-		r.wasReadable = e.last.wasReadable || r.outcome == readable
-		e.last = r
+		e.setLast(r)
 	}
-	if r.outcome != unknown {
+	if r.Outcome.IsDefinite() {
 		s.aliveAt = r.at
 	}
-	if until := r.at.Add(r.retryAfter); until.After(s.pausedUntil) {
+	if until := r.at.Add(r.RetryAfter); until.After(s.pausedUntil) {
 		s.pausedUntil = until
 	}
 	e.endCheck()
 	return s.backlog.Len() > 0
+}
+
+func (e *entry) setLast(r result) {
+	r.wasReadable = e.last.wasReadable || r.Outcome == probe.Readable
+	e.last = r
+}
+
+// note keeps the result of a check that was made elsewhere, if it is definite and news. It returns whether this
+// scheduler has ever read the target.
+func (q *queue) note(t target, r probe.Result) (wasReadable bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	e := getOrAdd(q.entries, t.key)
+	if r.Outcome.IsDefinite() && r.Outcome != e.last.Outcome {
+		e.setLast(result{Result: r, at: time.Now()})
+	}
+	return e.last.wasReadable
 }
 
 // last returns the latest result for a target, and whether another check waits or is in progress.

@@ -3,13 +3,14 @@ package sources
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/probe"
 )
 
 func targetIn(store, n int) target {
@@ -45,7 +46,7 @@ func TestQueue_PacesABacklog_AndServesUsersFirst(t *testing.T) {
 		q := newQueue(t.Context(), func(context.Context, target) (result, bool) {
 			<-queued
 			checks.Add(1)
-			return result{outcome: readable}, true
+			return result{Result: probe.Result{Outcome: probe.Readable}}, true
 		})
 		for n := range 1000 {
 			q.request(targetIn(0, n), routine)
@@ -59,12 +60,4 @@ func TestQueue_PacesABacklog_AndServesUsersFirst(t *testing.T) {
 		require.Less(t, checks.Load(), int64(50))
 		require.Nil(t, q.request(targetIn(0, 999), urgent))
 	})
-}
-
-func TestPauseFor(t *testing.T) {
-	for text, want := range map[string]time.Duration{
-		"": defaultPause, "0": minPause, "7200": 2 * time.Hour, "Fri, 01 Jan 2100 00:00:00 GMT": maxPause,
-	} {
-		require.Equal(t, want, pauseFor(http.Header{"Retry-After": {text}}), text)
-	}
 }

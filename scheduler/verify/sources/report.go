@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -102,11 +103,11 @@ func (c *Checker) count(v *engine.View, jobs []jobTargets, pending map[key]bool)
 			}
 			seen[t.key] = true
 			switch last, _ := c.queue.last(t); {
-			case isLost(recorded(v.Job(j.job), t.id())):
+			case isLost(recorded(v.Job(j.job).GetSources(), t.id())):
 				report.Gone++
 			case pending[t.key]:
 				report.Pending++
-			case last.outcome == readable && last.isRecent():
+			case last.Outcome == probe.Readable && last.isRecent():
 				report.Readable++
 			default:
 				report.Unknown++

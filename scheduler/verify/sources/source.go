@@ -2,7 +2,6 @@ package sources
 
 import (
 	"cmp"
-	"hash/fnv"
 	"maps"
 	"net/url"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
+	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
 
 const (
@@ -28,6 +28,7 @@ type source struct {
 	location   string // name of the image or of its copy in the mirror, or the artifact's URI; may contain a secret
 	store      string // registry, host or bucket
 	image      string // as in the spec; "" for an artifact
+	digest     string // under which agents cache it
 	deploy     uint32
 	deployedAt int64
 }
@@ -35,11 +36,7 @@ type source struct {
 func (s source) isImage() bool { return s.image != "" }
 func (s source) isCopy() bool  { return s.isImage() && s.image != s.location }
 
-func (s source) id() uint64 {
-	h := fnv.New64a()
-	h.Write([]byte(s.location))
-	return h.Sum64()
-}
+func (s source) id() uint64 { return resolve.RecordID(s.location) }
 
 // String names a source for everybody who may view its job.
 func (s source) String() string {
@@ -95,7 +92,9 @@ func imagesOf(spec *api.Spec, settings []byte) (all []source) {
 			continue
 		}
 		pulled := cmp.Or(copies[p.Name], *p.Image)
-		all = append(all, source{location: pulled, store: api.ImageRegistry(pulled), image: *p.Image})
+		all = append(all, source{
+			location: pulled, store: api.ImageRegistry(pulled), image: *p.Image, digest: api.ImageDigest(*p.Image),
+		})
 	}
 	return all
 }
@@ -104,7 +103,7 @@ func imagesOf(spec *api.Spec, settings []byte) (all []source) {
 func artifactsOf(spec *api.Spec) (all []source) {
 	for _, a := range spec.Artifacts {
 		if u, err := url.Parse(a.URI); err == nil && u.Scheme != "file" {
-			all = append(all, source{location: a.URI, store: u.Host})
+			all = append(all, source{location: a.URI, store: u.Host, digest: a.SHA256})
 		}
 	}
 	return all
@@ -127,9 +126,9 @@ func (set *sourceSet) add(s source) {
 	set.list = append(set.list, s)
 }
 
-// recorded returns a job's record of a source, or nil.
-func recorded(job *record.Job, id uint64) *record.SourceCheck {
-	for _, check := range job.GetSources() {
+// recorded returns the record of a source, or nil.
+func recorded(checks []*record.SourceCheck, id uint64) *record.SourceCheck {
+	for _, check := range checks {
 		if check.Id == id {
 			return check
 		}
