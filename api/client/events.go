@@ -118,7 +118,7 @@ func (e *Events) Backlog(ctx context.Context) iter.Seq2[api.Event, error] {
 			yield(api.Event{}, net.ErrClosed)
 			return
 		}
-		for end := e.stream.header.Get(api.HeaderBacklogEnd); e.filter.After != end; {
+		for end := e.stream.resp.Header.Get(api.HeaderBacklogEnd); e.filter.After != end; {
 			readCtx, cancel := context.WithTimeout(ctx, idleTimeout)
 			event, err := e.read(readCtx)
 			cancel()

@@ -6,18 +6,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
 const (
-	// idleTimeout is how long a connection may be silent. The server sends a heartbeat every 15 s.
+	// idleTimeout is how long a connection may be silent, unless its header promises more than a heartbeat every 15 s.
 	idleTimeout = 45 * time.Second
 	// maxEvent limits one line of the stream, in bytes. The longest has the endpoints of all services of a cluster.
 	maxEvent = 256 << 20
@@ -28,11 +28,9 @@ type message struct{ id, data string }
 
 // stream is one connection for server-sent events.
 type stream struct {
-	header    http.Header
-	body      io.ReadCloser
-	lines     *bufio.Reader
-	stop      context.CancelFunc
-	idleTimer *time.Timer
+	resp  *http.Response
+	lines *bufio.Reader
+	stop  context.CancelFunc
 }
 
 // openStream connects. The connection outlives ctx, which belongs to a single call.
@@ -53,16 +51,13 @@ func (c *Client) openStream(ctx context.Context, r request) (*stream, error) {
 		stop()
 		return nil, err
 	}
-	return &stream{
-		header: resp.Header, body: resp.Body, lines: bufio.NewReader(resp.Body),
-		stop: stop, idleTimer: time.AfterFunc(idleTimeout, stop),
-	}, nil
+	httpretry.LimitSilence(resp, idleTimeout)
+	return &stream{resp: resp, lines: bufio.NewReader(resp.Body), stop: stop}, nil
 }
 
 func (s *stream) close() {
-	s.idleTimer.Stop()
 	s.stop()
-	s.body.Close()
+	s.resp.Body.Close()
 }
 
 // next reads one message.
@@ -73,17 +68,25 @@ func (s *stream) next(ctx context.Context) (m message, err error) {
 		if err != nil {
 			return message{}, err
 		}
-		s.idleTimer.Reset(idleTimeout)
 		name, value, _ := strings.Cut(line, ":")
 		value = strings.TrimPrefix(value, " ")
 		switch {
 		case line == "" && m != message{}:
+			s.expectHeartbeats()
 			return m, nil
 		case name == "id":
 			m.id = value
 		case name == "data":
 			m.data += value
 		}
+	}
+}
+
+// expectHeartbeats applies the limit that the scheduler has promised. That begins after the first message, which is the
+// most expensive: if it made the client give up, so would the first message of the next connection.
+func (s *stream) expectHeartbeats() {
+	if limit, ok := httpretry.MaxSilence(s.resp.Header); ok {
+		httpretry.LimitSilence(s.resp, min(limit, idleTimeout))
 	}
 }
 

@@ -52,7 +52,7 @@ func Once(c *http.Client, r *http.Request, limits Limits) (*http.Response, error
 		}
 		return nil, err
 	}
-	resp.Body = limitedBody{resp.Body, e, limits.Body}
+	resp.Body = &limitedBody{resp.Body, e, limits.Body}
 	return resp, nil
 }
 
@@ -73,13 +73,20 @@ func (e *exchange) abortAfter(limit time.Duration) *time.Timer {
 	})
 }
 
+// LimitSilence changes Limits.Body for a response from Once or Read. No read of its body may be in progress.
+func LimitSilence(resp *http.Response, limit time.Duration) {
+	if body, ok := resp.Body.(*limitedBody); ok {
+		body.limit = limit
+	}
+}
+
 type limitedBody struct {
 	body     io.ReadCloser
 	exchange *exchange
 	limit    time.Duration
 }
 
-func (b limitedBody) Read(p []byte) (int, error) {
+func (b *limitedBody) Read(p []byte) (int, error) {
 	if b.limit > 0 {
 		defer b.exchange.abortAfter(b.limit).Stop()
 	}
@@ -91,7 +98,7 @@ func (b limitedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b limitedBody) Close() error {
+func (b *limitedBody) Close() error {
 	defer b.exchange.cancel(nil)
 	return b.body.Close()
 }

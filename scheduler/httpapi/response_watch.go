@@ -5,10 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/perigee-sched/perigee/internal/httpretry"
+	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
@@ -33,6 +36,19 @@ type watchStream struct {
 	w       *responseWriter
 	control *http.ResponseController
 	out     bytes.Buffer
+
+	writing   sync.Mutex // guards w, control and lastWrite
+	lastWrite time.Time
+}
+
+// endpointsHeartbeat lets a router notice a dead scheduler well within the time for which a stopping task drains.
+const endpointsHeartbeat = time.Second
+
+func (t *watchStream) heartbeat() time.Duration {
+	if t.kind == "endpoints" {
+		return min(t.s.Heartbeat, endpointsHeartbeat)
+	}
+	return t.s.Heartbeat
 }
 
 // startAt returns the stream, starting with the given view.
@@ -42,6 +58,7 @@ func (t *watchStream) startAt(v *engine.View) *huma.StreamResponse {
 		ctx, cancel := t.s.streamContext(ctx)
 		defer cancel()
 		t.w, t.control = w, http.NewResponseController(w)
+		httpretry.PromiseHeartbeat(w.Header(), t.heartbeat())
 		startEventStream(w)
 		t.run(ctx, v)
 	})
@@ -51,29 +68,32 @@ func (t *watchStream) run(ctx context.Context, v *engine.View) {
 	if t.w.head {
 		return
 	}
-	lastWrite := time.Now()
 	notice := t.s.newStaleNotice(t.w)
+	ctx, stop := context.WithCancel(ctx)
+	var heartbeats sync.WaitGroup
+	defer heartbeats.Wait()
+	defer stop()
+	t.lastWrite = time.Now()
+	heartbeats.Go(func() {
+		defer stop()
+		t.sendHeartbeats(ctx)
+	})
 	for {
 		began := time.Now()
 		notice.update(&t.out)
 		ev := t.poll(v)
 		if ev.state != nil {
 			t.write(ev)
-		} else if time.Since(lastWrite) >= t.s.Heartbeat {
-			t.out.WriteString(": heartbeat\n\n")
 		}
 		// A state that takes long to build is sent less often.
 		pause := max(t.minInterval, 10*time.Since(began))
-		if t.out.Len() > 0 {
-			if !t.flush() {
-				return
-			}
-			lastWrite = time.Now()
+		if t.out.Len() > 0 && !t.flush() {
+			return
 		}
 		if ev.last {
 			return
 		}
-		nextPoll := lastWrite.Add(t.s.Heartbeat)
+		nextPoll := time.Now().Add(t.s.Heartbeat)
 		if t.maxInterval > 0 && began.Add(t.maxInterval).Before(nextPoll) {
 			nextPoll = began.Add(t.maxInterval)
 		}
@@ -101,10 +121,32 @@ func (t *watchStream) write(ev watchEvent) {
 	t.out.WriteString("\n\n")
 }
 
+// sendHeartbeats returns when ctx ends, or the client is gone. It runs beside the polls, so that a state that takes
+// long to build does not look like a dead scheduler.
+func (t *watchStream) sendHeartbeats(ctx context.Context) {
+	for ok, wait := true, t.heartbeat(); ok && retry.Sleep(ctx, wait) == nil; {
+		t.writing.Lock()
+		if time.Since(t.lastWrite) >= t.heartbeat() {
+			ok = t.send([]byte(": heartbeat\n\n"))
+		}
+		wait = t.heartbeat() - time.Since(t.lastWrite)
+		t.writing.Unlock()
+	}
+}
+
 // flush sends the buffered output. It returns false if the client is gone or too slow.
 func (t *watchStream) flush() bool {
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	defer t.out.Reset()
+	return t.send(t.out.Bytes())
+}
+
+// send requires t.writing.
+func (t *watchStream) send(text []byte) bool {
 	extendDeadline(t.w)
-	_, err := t.w.Write(t.out.Bytes())
-	t.out.Reset()
-	return err == nil && t.control.Flush() == nil
+	_, err := t.w.Write(text)
+	isSent := err == nil && t.control.Flush() == nil
+	t.lastWrite = time.Now()
+	return isSent
 }

@@ -88,3 +88,22 @@ func TestWatchStream_LimitsEventRate(t *testing.T) {
 		})
 	}
 }
+
+func TestWatchStream_OfEndpoints_HasHeartbeatsWhileItsStateIsBuilt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &handlerDeps{
+			Options: Options{Scheduler: busyScheduler{began: time.Now(), every: time.Hour}, Heartbeat: 15 * time.Second},
+			monitor: freshness.New(freshness.Options{}),
+		}
+		recorder := httptest.NewRecorder()
+		w := &responseWriter{ResponseWriter: recorder}
+		stream := &watchStream{s: s, kind: "endpoints", w: w, control: http.NewResponseController(w)}
+		stream.poll = func(*engine.View) watchEvent {
+			time.Sleep(6500 * time.Millisecond)
+			return watchEvent{event: "state", state: 1, last: true}
+		}
+		stream.run(t.Context(), s.Scheduler.View())
+		require.Equal(t, strings.Repeat(": heartbeat\n\n", 6)+"event: state\ndata: 1\n\n", recorder.Body.String())
+	})
+}
