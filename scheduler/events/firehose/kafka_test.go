@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -288,4 +289,29 @@ func TestKafka_OutageAndCrash(t *testing.T) {
 		return prev || !slices.Contains(want, id)
 	})
 	require.Equal(t, want, first)
+}
+
+func TestKafka_SplitsABatchThatExceedsASegment(t *testing.T) {
+	t.Parallel()
+	c, k := startKafka(t)
+	c.ControlKey(kmsg.Produce.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		request, size := r.(*kmsg.ProduceRequest), 0
+		resp := request.ResponseKind().(*kmsg.ProduceResponse)
+		for _, topic := range request.Topics {
+			rejection := kmsg.ProduceResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID}
+			for _, p := range topic.Partitions {
+				size = max(size, len(p.Records))
+				rejection.Partitions = append(rejection.Partitions,
+					kmsg.ProduceResponseTopicPartition{Partition: p.Partition, ErrorCode: kerr.RecordListTooLarge.Code})
+			}
+			resp.Topics = append(resp.Topics, rejection)
+		}
+		return resp, nil, size > 1000
+	})
+	all, ids := multiJobEvents(500)
+	rejected, err := k.Send(t.Context(), all)
+	require.NoError(t, err)
+	require.Empty(t, rejected)
+	require.Equal(t, ids, readTopic(t, c, ids))
 }

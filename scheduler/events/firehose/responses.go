@@ -23,6 +23,7 @@ var responses = []struct {
 	advice string
 }{
 	{kerr.MessageTooLarge, retry.Final, ""},
+	{kerr.RecordListTooLarge, retry.Final, ""}, // the batch exceeds the topic's segment.bytes
 	{kerr.LeaderNotAvailable, retry.Transient, ""},
 	{kerr.UnknownTopicOrPartition, retry.Missing, "create it"},
 	{kerr.InvalidTopicException, retry.Denied, "correct the topic in firehose.url"},
