@@ -1,6 +1,7 @@
 package notification
 
 import (
+	"encoding/json"
 	"strings"
 )
 
@@ -85,8 +86,21 @@ func openURLAction(title, url string) action {
 	return action{Type: "Action.OpenUrl", Title: title, URL: url}
 }
 
-// ForTeams returns a message for Microsoft Teams.
+// maxTeamsBytes limits the JSON of a message. Teams drops a card above 28,672 bytes, after its workflow has accepted it.
+const maxTeamsBytes = 28_000
+
+// ForTeams returns a message for Microsoft Teams. If it is too large, the last events keep only their titles and links.
 func (m *Message) ForTeams() Teams {
+	for detailed := len(m.Items); ; detailed-- {
+		message := m.teamsCard(detailed)
+		if text, _ := json.Marshal(message); len(text) <= maxTeamsBytes || detailed == 0 { // it has only strings
+			return message
+		}
+	}
+}
+
+// teamsCard has the advice and details of the first detailed events.
+func (m *Message) teamsCard(detailed int) Teams {
 	c := card{Schema: "http://adaptivecards.io/schemas/adaptive-card.json", Type: "AdaptiveCard", Version: "1.4"}
 	c.Teams.Width = "Full"
 	line := func(weight, text string, to *action) {
@@ -98,7 +112,7 @@ func (m *Message) ForTeams() Teams {
 	}
 	line("Bolder", m.Title, nil)
 	link := m.Link
-	for _, i := range m.Items {
+	for n, i := range m.Items {
 		if len(m.Items) == 1 && m.Rest == "" {
 			link = i.Link
 		} else {
@@ -108,6 +122,9 @@ func (m *Message) ForTeams() Teams {
 				to = &a
 			}
 			line("", i.Title, to)
+		}
+		if n >= detailed {
+			continue
 		}
 		for _, text := range i.Advice {
 			line("", text, nil)

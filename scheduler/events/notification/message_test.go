@@ -3,6 +3,7 @@ package notification
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -149,4 +150,21 @@ func TestCompose_CountsAServiceOnce(t *testing.T) {
 	m := Compose([]*record.Event{a, b, a, b}, nil, site)
 	require.Equal(t, "2 services keep failing", m.Title)
 	require.Equal(t, "shop/prod/a: keeps failing: same cause as above", m.Items[2].Title)
+}
+
+func TestForTeams_FitsACard(t *testing.T) {
+	for _, letter := range []string{"a", "<"} { // JSON needs six bytes for the second
+		long := strings.Repeat(letter, 2000)
+		var events []*record.Event
+		for i := range maxItems {
+			e := failedDeploy(fmt.Sprint("web/prod/job", i), long)
+			e.Diagnosis = &record.Diagnosis{Cause: fmt.Sprint(i, long), Consequence: long, Command: long}
+			events = append(events, e)
+		}
+		m := Compose(events, nil, site)
+		card, err := json.Marshal(m.ForTeams())
+		require.NoError(t, err)
+		require.LessOrEqual(t, len(card), 28_672)
+		require.Contains(t, string(card), site+"/ui/jobs/web/prod/job9")
+	}
 }
