@@ -56,9 +56,9 @@ func printUnconfirmed(o *output, j *api.Job) {
 	}
 	o.println("  An unconfirmed task may be running or dead. It keeps its last known state, " +
 		"and stays in routing if it was ready.")
-	o.println("  Agents usually return within seconds. Otherwise the task becomes unreachable after about 90 seconds, or")
-	o.println("  10 minutes if the master has failed over. The job's `unreachable` setting decides " +
-		"when it is replaced.")
+	o.println("  Agents usually return within seconds. Otherwise the task becomes unreachable when the master's pings have")
+	o.println("  timed out, or after --agent_reregister_timeout if the master has failed over. The job's `unreachable`")
+	o.println("  setting decides when it is replaced.")
 	o.println("  Check the machine, and start its Mesos agent. If it is dead, `perigee agent drain HOST` moves " +
 		"instances sooner.")
 	o.println("  Do not mark the agent as gone yet: Mesos would not report its tasks.")

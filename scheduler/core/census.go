@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -125,4 +126,20 @@ func (c *census) handleRemoved(id string) {
 	}
 	c.joining = slices.DeleteFunc(c.joining, func(a placement.Agent) bool { return a.ID == id })
 	c.recordLost(id, "the master removed it")
+	c.queryUnreported(id)
+}
+
+// queryUnreported queries the tasks that still seem to run on a removed agent. Mesos reports them first, but the driver
+// also gives up agents itself, and does not know their tasks. A launch has its own queries.
+func (c *census) queryUnreported(agent string) {
+	var names []TaskAgent
+	for resident := range c.placer.Residents(agent) {
+		if t := resident.(*task); t.live() && t.rec.State != taskUnreachable && t.rec.State != taskLaunching {
+			names = append(names, TaskAgent{Task: t.rec.Id, Agent: agent})
+		}
+	}
+	if len(names) > 0 && c.mesos.subscribed {
+		slices.SortFunc(names, func(a, b TaskAgent) int { return cmp.Compare(a.Task, b.Task) })
+		c.call(Reconcile{Tasks: names})
+	}
 }

@@ -9,7 +9,10 @@ const (
 	minQueryBackoff   = 15_000
 	maxQueryBackoff   = 5 * 60_000
 	reconcileInterval = 10 * 60_000
-	maxTasksPerQuery  = 500 // tasks in one call
+	// unreachableInterval is how often unreachable tasks are queried. When an operator marks their agent as gone, Mesos
+	// reports only the newest --max_unreachable_tasks_per_framework.
+	unreachableInterval = 60_000
+	maxTasksPerQuery    = 500 // tasks in one call
 )
 
 // An implicit RECONCILE cannot be paced: the master does nothing else until it has reported all tasks. But nothing else
@@ -28,6 +31,8 @@ type round struct {
 	backoff int64 // how long to wait for responses before retrying, ms
 	pass    taskScan
 	queried bool // this pass has found a task to query
+
+	unreachableAt int64 // when to query the unreachable tasks, Unix ms; 0 if there were none
 }
 
 type roundPhase uint8
@@ -53,6 +58,7 @@ func (m *master) scheduleQuery(wait int64) {
 
 // continueRound sends the next request of a round, if it is due and the window has room.
 func (m *master) continueRound() {
+	m.requeryUnreachable()
 	switch r := &m.round; {
 	case r.queryAt == 0 || m.now < r.queryAt || !m.mesos.windows.queries.isOpen():
 	case r.phase == roundComplete:
@@ -66,6 +72,21 @@ func (m *master) continueRound() {
 	default:
 		r.phase = roundUnsettled
 		m.continuePass()
+	}
+}
+
+// requeryUnreachable passes the unreachable agents to queryReturned every unreachableInterval.
+func (m *master) requeryUnreachable() {
+	r := &m.round
+	if r.unreachableAt != 0 && m.now >= r.unreachableAt {
+		r.unreachableAt = 0
+		if m.returned.isDone() {
+			m.returned.agents = sortedKeys(m.mesos.unreachable)
+		}
+	}
+	if r.unreachableAt == 0 && len(m.mesos.unreachable) > 0 {
+		r.unreachableAt = m.now + unreachableInterval
+		m.timers.add(timer{at: r.unreachableAt, kind: timerReconcile})
 	}
 }
 

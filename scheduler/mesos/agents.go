@@ -2,14 +2,12 @@ package mesos
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/mesos/mesos-go/api/v1/lib/master"
 
-	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -97,12 +95,15 @@ func (s *session) listAgents(ctx context.Context) (agents core.Agents, queries [
 	} else {
 		s.logFailure(readSchedule, err)
 	}
+	flags := s.masterFlags(ctx)
+	s.dropOverdue(response.GetGetAgents(), flags, requestedAt)
 	agents = s.coreAgents(response.GetGetAgents(), s.planned)
-	// A list that was requested before the deadline may lack agents that returned in time.
-	if len(agents.Recovered) > 0 && !requestedAt.Before(s.reregisterDeadline(ctx)) {
+	// A list that was requested before the deadline may lack agents that returned in time. The master has led at
+	// least since the subscription began.
+	if len(agents.Recovered) > 0 && requestedAt.Sub(s.subscribedAt) >= flags.reregisterDeadline() {
 		agents.Recovered, agents.Overdue = nil, agents.Recovered
 	}
-	agents.OfferTimeout = s.queryOfferTimeout(ctx).Milliseconds()
+	agents.OfferTimeout = flags.offerTimeout.Milliseconds()
 	agents.Quotas, err = d.quotas(ctx, s.master)
 	if err != nil {
 		s.logFailure(readQuota, err)
@@ -111,53 +112,6 @@ func (s *session) listAgents(ctx context.Context) (agents core.Agents, queries [
 		agents.Agents[i].URL = d.withAgentScheme(agents.Agents[i].URL)
 	}
 	return agents, d.agentFlags.fill(response.GetGetAgents().GetAgents(), agents.Agents), nil
-}
-
-// defaultReregisterTimeout is Mesos's default and minimum for --agent_reregister_timeout.
-const defaultReregisterTimeout = 10 * time.Minute
-
-// reregisterDeadline returns until when agents may reregister with this master, which has led at least since the
-// subscription began. It adds a tenth, because the master gives up on agents one at a time.
-func (s *session) reregisterDeadline(ctx context.Context) time.Time {
-	if s.reregisterTimeout == 0 {
-		var err error
-		s.reregisterTimeout, err = s.driver.queryReregisterTimeout(ctx, s.master)
-		if err != nil {
-			s.logFailure(readTimeout, err)
-			s.reregisterTimeout = defaultReregisterTimeout
-		}
-	}
-	return s.subscribedAt.Add(s.reregisterTimeout + s.reregisterTimeout/10)
-}
-
-// queryReregisterTimeout returns the master's --agent_reregister_timeout.
-func (d *Driver) queryReregisterTimeout(ctx context.Context, address string) (time.Duration, error) {
-	return d.queryDurationFlag(ctx, address, "agent_reregister_timeout")
-}
-
-// queryOfferTimeout returns the master's --offer_timeout, 0 if it has none or does not tell. It asks only once.
-func (s *session) queryOfferTimeout(ctx context.Context) time.Duration {
-	if s.offerTimeout == nil {
-		timeout, err := s.driver.queryDurationFlag(ctx, s.master, "offer_timeout")
-		if err != nil {
-			s.driver.log.Debug("assuming that offers do not time out", "reason", err)
-		}
-		s.offerTimeout = &timeout
-	}
-	return *s.offerTimeout
-}
-
-func (d *Driver) queryDurationFlag(ctx context.Context, address, name string) (time.Duration, error) {
-	response, err := d.operatorCall(ctx, address, master.Call_GET_FLAGS)
-	if err != nil {
-		return 0, err
-	}
-	for _, f := range response.GetGetFlags().GetFlags() {
-		if f.Name == name {
-			return libprocess.ParseDuration(f.GetValue())
-		}
-	}
-	return 0, errors.New("the master has no flag " + name)
 }
 
 // withAgentScheme returns an agent's URL with the scheme that agents use. Masters do not know the scheme and put http

@@ -127,10 +127,11 @@ func TestMaintenance(t *testing.T) {
 func TestAgents_Overdue(t *testing.T) {
 	t.Parallel()
 	for timeout, within := range map[string]time.Duration{"": 10 * time.Minute, "30mins": 30 * time.Minute} {
-		bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
-			m.mu.Lock()
+		synctest.Test(t, func(t *testing.T) {
+			var c cluster
+			m := c.start(t, "m1:5050")
 			m.recovered, m.reregisterTimeout = []mesos.AgentInfo{{ID: &mesos.AgentID{Value: "a"}}}, timeout
-			m.mu.Unlock()
+			b := c.run(t, testOptions(), &harness{})
 			began := time.Now()
 			var last core.Agents
 			for len(last.Overdue) == 0 && time.Since(began) < time.Hour {

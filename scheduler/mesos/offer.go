@@ -14,6 +14,7 @@ import (
 
 // offer is the part of an outstanding offer that launches need.
 type offer struct {
+	agent     string
 	host      string
 	resources []mesos.Resource
 }
@@ -32,7 +33,7 @@ func (b *offerBook) put(offers []mesos.Offer) {
 	}
 	for i := range offers {
 		o := &offers[i]
-		b.offers[o.ID.Value] = &offer{host: o.Hostname, resources: o.Resources}
+		b.offers[o.ID.Value] = &offer{agent: o.AgentID.Value, host: o.Hostname, resources: o.Resources}
 	}
 }
 
@@ -50,6 +51,18 @@ func (b *offerBook) take(ids []string) (known []string, offers []*offer, missing
 		known, offers = append(known, id), append(offers, o)
 	}
 	return known, offers, missing
+}
+
+// idsOn returns the offers of an agent.
+func (b *offerBook) idsOn(agent string) (ids []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for id, o := range b.offers {
+		if o.agent == agent {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func (b *offerBook) clear() {

@@ -16,21 +16,25 @@ type optionalCall struct {
 }
 
 var (
-	readSchedule = optionalCall{"GET_MAINTENANCE_SCHEDULE", "Perigee knows only the maintenance that offers announce"}
-	readTimeout  = optionalCall{"GET_FLAGS", "Perigee assumes the default of --agent_reregister_timeout"}
-	readQuota    = optionalCall{"/roles", "Perigee does not report an exhausted quota"}
+	readSchedule    = optionalCall{"GET_MAINTENANCE_SCHEDULE", "Perigee knows only the maintenance that offers announce"}
+	readMasterFlags = optionalCall{"GET_FLAGS", "Perigee assumes the defaults of the master's timeouts"}
+	readQuota       = optionalCall{"/roles", "Perigee does not report an exhausted quota"}
 )
 
 // logFailure logs the error of an optional call. A rejection lasts until an operator acts, so it is a warning, once per
 // subscription. Other errors are transient.
 func (s *session) logFailure(call optionalCall, err error) {
-	if errors.As(err, new(*libprocess.Rejection)) && !s.rejected[call] {
-		s.rejected[call] = true
+	if errors.As(err, new(*libprocess.Rejection)) && s.isFirstRejection(call) {
 		s.driver.log.Warn("the mesos master rejects a call", "call", call.name,
 			"consequence", call.consequence, "error", err)
 		return
 	}
 	s.driver.log.Debug("a call to the mesos master failed", "call", call.name, "error", err)
+}
+
+func (s *session) isFirstRejection(call optionalCall) bool {
+	_, wasRejected := s.rejected.Swap(call, true)
+	return !wasRejected
 }
 
 // RejectedCall is a call to the operator API that a master rejects.
@@ -56,8 +60,8 @@ func (d *Driver) RejectedCalls(ctx context.Context, address string) (rejected []
 	}
 	_, err = d.operatorCall(ctx, address, master.Call_GET_MAINTENANCE_SCHEDULE)
 	record(readSchedule, err)
-	_, err = d.queryReregisterTimeout(ctx, address)
-	record(readTimeout, err)
+	_, err = d.operatorCall(ctx, address, master.Call_GET_FLAGS)
+	record(readMasterFlags, err)
 	_, err = d.roles(ctx, address)
 	record(readQuota, err)
 	return rejected

@@ -291,7 +291,7 @@ func (r *prober) handleOffer(ctx context.Context, o *mesos.Offer) error {
 // executor itself, which exits without having registered.
 func (r *prober) taskInfo(o *mesos.Offer) (t mesos.TaskInfo, err error) {
 	id := o.AgentID.Value
-	p := newResourcePool(r.driver.o.Framework.Role, []*offer{{o.Hostname, o.Resources}})
+	p := newResourcePool(r.driver.o.Framework.Role, []*offer{{host: o.Hostname, resources: o.Resources}})
 	t = mesos.TaskInfo{Name: r.Name, TaskID: mesos.TaskID{Value: id}, AgentID: o.AgentID}
 	t.Resources, err = p.allocate(probeResources, nil)
 	if err != nil {

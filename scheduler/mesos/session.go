@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,11 +47,14 @@ type session struct {
 	startFailures chan core.Update          // for readStartErrors
 	// planned is the maintenance schedule as last read.
 	planned  map[machine]placement.Window
-	rejected map[optionalCall]bool // calls whose rejection was logged
+	rejected sync.Map // has each optionalCall whose rejection was logged
 
-	subscribedAt      time.Time      // when it was accepted
-	reregisterTimeout time.Duration  // how long agents may take to reregister with a new master; 0 until queried
-	offerTimeout      *time.Duration // nil until queried
+	subscribedAt time.Time // when it was accepted
+	flagsMu      sync.Mutex
+	flags        *masterFlags // nil until the master has responded
+
+	overdue        overdueAgents
+	disconnectedAt map[string]time.Time // by agent; only for pollAgents
 }
 
 // serve subscribes, and returns the reason when the subscription ends. It reports incomplete calls to the outbox.
@@ -61,7 +65,6 @@ func (d *Driver) serve(
 	s := &session{
 		driver: d, master: master,
 		seenAgents:    make(map[string]bool),
-		rejected:      make(map[optionalCall]bool),
 		flagQueries:   make(chan []flagsQuery, 1),
 		startFailures: make(chan core.Update, maxDelayedUpdates),
 	}
@@ -105,7 +108,14 @@ func (d *Driver) serve(
 
 	g, inner := errgroup.WithContext(ctx)
 	defer context.AfterFunc(inner, func() { conn.Close() })()
-	g.Go(func() error { return s.readEvents(inner, records) })
+	hasFlags, hasSurveyed := make(chan struct{}), make(chan struct{})
+	g.Go(func() error { return s.watchRemovals(inner, hasFlags, hasSurveyed) })
+	g.Go(func() error {
+		if awaitOrTimeout(inner, hasFlags, maxFlagsWait) {
+			awaitOrTimeout(inner, hasSurveyed, maxSurveyWait)
+		}
+		return s.readEvents(inner, records)
+	})
 	g.Go(func() error { return s.pollAgents(inner, time.Duration(sub.ListAfter)*time.Millisecond) })
 	g.Go(func() error { return s.listTasksLoop(inner) })
 	g.Go(func() error { return s.queryFlagsLoop(inner) })

@@ -70,6 +70,7 @@ func (s *session) handle(ctx context.Context, e *scheduler.Event) error {
 func (s *session) translate(e *scheduler.Event) core.Input {
 	switch {
 	case e.Type == scheduler.Event_OFFERS && e.Offers != nil:
+		e.Offers.Offers = s.withoutOverdue(e.Offers.Offers)
 		return s.handleOffers(e.Offers)
 	case e.Type == scheduler.Event_RESCIND && e.Rescind != nil:
 		id := e.Rescind.OfferID.Value
@@ -93,6 +94,7 @@ func (s *session) translate(e *scheduler.Event) core.Input {
 		}
 		u.Message = s.driver.o.Executor.explainFetchError(s.driver.slow.observeUpdate(u, &s.driver.agentFlags))
 		u.Message += dockerVersionAdvice(u)
+		s.correctIfOverdue(&u)
 		if s.driver.dockerPulls.observeUpdate(u) {
 			return nil
 		}

@@ -167,7 +167,11 @@ var operatorACLs = map[master.Call_Type]string{
 
 // operatorCall sends a call without arguments to the operator API.
 func (d *Driver) operatorCall(ctx context.Context, address string, kind master.Call_Type) (*master.Response, error) {
-	body, err := (&master.Call{Type: kind}).Marshal()
+	call := &master.Call{Type: kind}
+	if kind == master.Call_GET_METRICS {
+		call.GetMetrics = &master.Call_GetMetrics{} // the master requires it
+	}
+	body, err := call.Marshal()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", kind, err)
 	}
