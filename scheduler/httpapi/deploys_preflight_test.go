@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 )
@@ -107,5 +108,19 @@ func TestSources_A404ForHEADAloneIsNoLoss(t *testing.T) {
 		require.NotContains(t, fmt.Sprint(w.plan(shop, spec).Warnings), "a.pex")
 		w.put(shop, spec)
 		require.Equal(t, &api.SourceReport{Readable: 1}, w.checkSources())
+	})
+}
+
+func TestPreflight_OfStoredSecrets_NeedsTheirKey(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		key, file := secrets.NewKey(), new(keyFile)
+		file.set(t, key)
+		w := begin(t, file.open)
+		w.setSecret("shop/database", `{"fields": {"password": "correct-horse", "cert": "x"}}`)
+		w.put("shop/prod/api", withSecrets)
+		deploy := core.DeployOf{Job: "shop/prod/api", Number: 1}
+		require.NoError(t, w.server.ProbeSecrets(deploy))
+		file.set(t, secrets.NewKey())
+		require.ErrorContains(t, w.server.ProbeSecrets(deploy), "shop/database cannot be read: it requires the key "+key[:8])
 	})
 }
