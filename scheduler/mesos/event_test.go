@@ -275,9 +275,7 @@ func TestAgents_ListedPeriodically(t *testing.T) {
 		change(func() { m.rejectAgents = false })
 		require.Len(t, lists(time.Second), 2, "soon again after the first failure")
 
-		change(func() {
-			m.recovered, m.reregisterTimeout = []mesos.AgentInfo{{ID: &mesos.AgentID{Value: "a"}}}, "1hrs"
-		})
+		change(func() { m.recovered = []mesos.AgentInfo{{ID: &mesos.AgentID{Value: "a"}}} })
 		lists(30 * time.Second)
 		awaited := core.Agents{Agents: []placement.Agent{}, Recovered: []string{"a"}}
 		require.Equal(t, []core.Input{core.ListingAgents{}, awaited}, lists(time.Second),
