@@ -29,7 +29,7 @@ func (c busyScheduler) View() *engine.View {
 func (c busyScheduler) WaitIndex(ctx context.Context, index uint64) (*engine.View, error) {
 	for c.View().Index < index {
 		select {
-		case <-time.After(c.every):
+		case <-time.After(time.Until(c.began.Add(time.Duration(index) * c.every))):
 		case <-ctx.Done():
 			return c.View(), ctx.Err()
 		}
@@ -48,7 +48,7 @@ func TestWatchStream_LimitsEventRate(t *testing.T) {
 	}{
 		"always changes": {every: time.Millisecond, pause: 200 * time.Millisecond, changes: true, events: 51},
 		"changes at times": {
-			every: 2500 * time.Millisecond, pause: 200 * time.Millisecond, changes: true, events: 5, heartbeats: 5,
+			every: 2500 * time.Millisecond, pause: 200 * time.Millisecond, changes: true, events: 5, heartbeats: 8,
 		},
 		"others' changes":        {every: time.Millisecond, pause: 50 * time.Millisecond, events: 1, heartbeats: 10},
 		"nothing is in progress": {every: time.Hour, pause: 50 * time.Millisecond, events: 1, heartbeats: 10},
