@@ -26,7 +26,7 @@ func TestUnreachableTasks_AreQueriedEachMinute(t *testing.T) {
 	c.submit(c.service(frontend, 1, `"unreachable":{"never":true}`))
 	c.pass(minute)
 	task := c.ready(frontend)[0]
-	c.rack(c.agent(task.Agent).rack, false)
+	c.cutOff(c.agent(task.Agent).rack, true)
 	c.pass(1000)
 	queries := c.recordQueries()
 	c.pass(3 * minute)

@@ -237,6 +237,7 @@ func TestAgents_ListedPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c cluster
 		m := c.start(t, "m1:5050")
+		m.reregisterTimeout = "1hrs"
 		o := testOptions()
 		o.MaxSilence = 1000 // this master sends no heartbeats
 		b := c.run(t, o, &harness{})
