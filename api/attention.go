@@ -67,6 +67,8 @@ const (
 	AttentionCredentialsFailing AttentionReason = "credentials_failing"
 	// Vault, a registry or the load balancer fails, so tasks are not replaced or traffic does not move
 	AttentionDependencyFailing AttentionReason = "dependency_failing"
+	// a restart, drain, deploy or scale-down has made no progress for a minute, since an old task must not stop yet
+	AttentionChangeWaiting AttentionReason = "change_waiting"
 	// an image or artifact is gone or refused, so tasks start only on agents that have cached it
 	AttentionSourceGone AttentionReason = "source_gone"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently

@@ -125,7 +125,7 @@ type Counts struct {
 	Pending     int `json:"pending"`     // tasks that wait for an agent
 	Starting    int `json:"starting"`    // tasks that were launched and do not run yet
 	Running     int `json:"running"`     // tasks whose main process runs
-	Ready       int `json:"ready"`       // running tasks that serve: they are in the endpoints
+	Ready       int `json:"ready"`       // instances that have a task in the endpoints, without surplus ones
 	Stopping    int `json:"stopping"`    // tasks that are being stopped
 	Unreachable int `json:"unreachable"` // tasks on agents that do not respond
 	// Tasks of the above that keep failing: they are not ready, and at least two attempts

@@ -115,6 +115,8 @@ func jobProblems(j *api.Job) []string {
 			a.Reason == api.AttentionDependencyFailing || a.Reason == api.AttentionSourceGone ||
 			a.Reason == api.AttentionExecutorUnsupported {
 			all = append(all, "Its "+a.Message+".")
+		} else if a.Reason == api.AttentionChangeWaiting && a.Message != j.StopWait {
+			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionTasksUnreachable && j.Tasks.UnconfirmedEndpoints > 0 {
 			all = append(all, a.Message+".")
 		} else if a.Reason == api.AttentionUnlisted || a.Reason == api.AttentionTeardownFailed {

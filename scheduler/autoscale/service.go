@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/autoscale/policy"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	description "github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -174,30 +175,22 @@ func (a *Autoscaler) staleAfter() time.Duration { return 4 * a.Usage.Period() }
 // observeTasks adds the readiness and the CPU usage of the instances to an input. It returns how many have waited too
 // long for an agent.
 func (s *service) observeTasks(v *engine.View, r *record.Job, in *policy.Input) (pending int) {
-	instances := make([]struct{ isWaiting, isPlaced, isReady bool }, r.Instances)
-	v.JobTasks(s.job, "", func(t *record.Task) bool {
-		if t.State.Terminal() || t.IsPresumedLost() || t.Instance >= r.Instances {
-			return true
-		}
-		instance := &instances[t.Instance]
-		if t.Agent != "" {
-			instance.isPlaced = true
-		} else if in.Now.Sub(time.UnixMilli(max(t.CreatedAt, t.NotBefore))) >= pendingIntervals*s.Interval {
-			instance.isWaiting = true
-		}
-		if engine.IsServing(r, t) {
-			instance.isReady = true
+	d := description.Describe(v, r)
+	for t, route := range d.LiveTasks() {
+		switch {
+		case route.IsSurplus, route.IsWithheld:
+		case route.CountsAsReady():
 			s.addUsage(&in.CPU, v, t, in.Now)
-		} else if t.IsUnready() && !r.IsWithheld(t) {
+		case t.IsUnready():
 			s.addUsage(&in.UnreadyCPU, v, t, in.Now)
 		}
-		return true
-	})
-	for i, instance := range instances {
-		if !instance.isReady {
-			in.Unready = append(in.Unready, i)
+	}
+	for position, instance := range d.Instances() {
+		if !instance.Route.Serves() {
+			in.Unready = append(in.Unready, position)
 		}
-		if instance.isWaiting && !instance.isPlaced {
+		since := instance.UnplacedSince()
+		if since != 0 && in.Now.Sub(time.UnixMilli(since)) >= pendingIntervals*s.Interval {
 			pending++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/suspect"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -98,6 +99,7 @@ func (l *loader) add(key string, m Record) {
 	switch m := m.(type) {
 	case *record.Cluster:
 		c.cluster = m
+		c.absent = service.AbsentAgentsOf(m)
 	case *record.Leader:
 		c.leader = m
 	case *record.Job:

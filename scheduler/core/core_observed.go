@@ -38,13 +38,7 @@ type Observed struct {
 	Pinned map[string]string
 	// Launchable has how many more runs may be launched, for each job with max_running and pending tasks.
 	Launchable map[string]int
-	// Recovered has the agents that have not reregistered with a new master.
-	Recovered map[string]bool
-	// Disconnected has the IDs of the tasks whose agents have lost their connection to the master, by job.
-	Disconnected map[string]map[string]bool
-	// DisconnectedAt has since when each of those jobs has had such tasks, Unix ms.
-	DisconnectedAt map[string]int64
-	Flow           FlowStatus
+	Flow       FlowStatus
 	// DeadlineStarts has, by job, when its deploy's deadline starts, Unix ms. It is nil unless the master has caused
 	// delays.
 	DeadlineStarts map[string]int64
@@ -97,8 +91,7 @@ func (c *Core) Observe() *Observed {
 	if c.mesos.subscribed && !c.inRestoreGrace() {
 		o.Pinned = c.placer.PinnedReasons()
 	}
-	o.Recovered, o.Disconnected, o.Flow = c.mesos.recovered, c.mesos.disconnected, c.flowStatus()
-	o.DisconnectedAt = c.mesos.disconnectedAt
+	o.Flow = c.flowStatus()
 	if c.offers.deploying > 0 && (c.offers.throttledAt != 0 || len(c.mesos.stalls) > 0) {
 		o.DeadlineStarts = c.deadlineStarts()
 	}

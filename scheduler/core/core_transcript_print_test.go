@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -162,19 +163,15 @@ func (w *world) printPending() {
 }
 
 func (w *world) printUnconfirmed() {
+	stored := service.AbsentAgentsOf(w.core.cluster)
 	var lines []string
 	for _, each := range w.core.taskByID {
-		job := each.rec.Job
-		for _, t := range w.core.Observe().Unconfirmed(each.rec.Job, slices.Values([]*record.Task{each.rec})) {
-			name := t.Run
-			if t.Instance != nil {
-				name = fmt.Sprint(*t.Instance)
-			}
-			lines = append(lines, fmt.Sprintf("%s %s/%s on %s", t.ID, job, name, t.Host))
+		if t := each.rec; service.RouteOf(nil, stored, t).IsUnconfirmed() {
+			lines = append(lines, fmt.Sprintf("%s %s/%s on %s", t.Id, t.Job, cmp.Or(t.Run, fmt.Sprint(t.Instance)), t.Host))
 		}
 	}
 	w.printSorted(lines)
-	w.printf("awaits agents: %t", w.core.cluster.AwaitsAgents)
+	w.printf("absent agents: %d", len(stored))
 }
 
 func (w *world) printSorted(lines []string) {

@@ -84,9 +84,9 @@ func (gs *groups) changeMember(g *deployGroup, action group.Action) {
 		}
 	case group.Skip:
 		if g.rec.Unchecked {
-		gs.uncheckRollout(j)
-	}
-	m.Began = true
+			gs.uncheckRollout(j)
+		}
+		m.Began = true
 		m.Deploy = 0
 		dropSpec(m)
 	case group.Cancel:

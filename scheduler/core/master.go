@@ -92,8 +92,6 @@ func (m *master) handleDisconnected(reason string) {
 	}
 	m.census.reset()
 	m.mesos.subscribed, m.mesos.unreachable, m.mesos.overdue, m.mesos.recovered = false, nil, nil, nil
-	m.mesos.disconnected = nil
-	m.mesos.disconnectedAt = nil
 	m.round, m.overdue, m.returned, m.toConfirm = round{}, taskScan{}, taskScan{}, nil
 	m.mesos.windows = windows{}
 	m.placer.ClearOffers()

@@ -45,7 +45,7 @@ func (s *state) confirmRunning(t *task, until, wait int64) (due int64) {
 	if t.rec.AnswersPings && t.countsForDeploy() {
 		return s.confirmByPing(t, until)
 	}
-	if s.placer.IsAbsent(t.rec.Agent) {
+	if s.absent.Has(t.rec.Agent) {
 		t.reportedAt = s.now + pollInterval // the wait begins once the agent is back
 		return t.reportedAt
 	}

@@ -119,6 +119,7 @@ func (u *Update) isFromConnectedAgent() bool {
 
 // handleOffers notices unreachable agents that have sent an offer, and so have returned.
 func (m *master) handleOffers(offers []placement.Offer) {
+	m.confirmAgents(offers)
 	for i := range offers {
 		id := offers[i].Agent
 		m.markAgentReachable(id)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -58,7 +59,8 @@ func (ro *rollouts) restartDeadline(r *rollout) {
 // awaitsLostAgent reports whether an instance's agent is away, and nothing speaks against the version that the job
 // moves to. A per-agent service skips such agents instead, within update.failures.
 func (ro *rollouts) awaitsLostAgent(j *job) bool {
-	mayLackAgent := ro.placer.HasAbsentAgents() || len(ro.mesos.unreachable) > 0 || j.target().class.isStateful()
+	mayLackAgent := len(ro.absent)+len(ro.mesos.unreachable)+len(ro.unreachable.byAgent) > 0 ||
+		j.target().class.isStateful()
 	if !mayLackAgent || j.isPerAgent() {
 		return false
 	}
@@ -79,7 +81,7 @@ func (ro *rollouts) awaitsLostAgent(j *job) bool {
 
 // isAway reports whether a task is on a lost agent, or needs the volumes there.
 func (s *state) isAway(t *task) bool {
-	return t.rec.State == taskUnreachable || s.isDisconnected(t) || s.hasUnreachableVolume(t)
+	return s.isDisconnected(t) || s.hasUnreachableVolume(t)
 }
 
 // hasFailingTask reports whether a task of the job's version is not ready, and may be to blame for that itself.
@@ -92,7 +94,7 @@ func (ro *rollouts) hasFailingTask(j *job) bool {
 		case ro.isAway(t): // a version that takes machines down must not get one after the other
 			return t.rec.ReadyAt == 0 && t.rec.Restarts > 0 && !t.isPinned()
 		}
-		return t.launched() || t.ownQuickFailures() > 0
+		return t.launched() || service.OwnQuickFailures(t.rec) > 0
 	})
 }
 

@@ -16,12 +16,7 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 		ro.editRollout(r).Skipped = nil
 	}
 	step := r.step(n)
-	stable := 0
-	for number := range r.instancesOf(step) {
-		if ro.isStable(r, number) {
-			stable++
-		}
-	}
+	stable := ro.countStable(r, step)
 	if !r.rec.HasBeenReady && stable > 0 && r.hasReadyInstance(step) {
 		ro.editRollout(r).HasBeenReady = true
 	}
@@ -36,6 +31,24 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 	} else {
 		ro.evaluateStep(r, n, step)
 	}
+}
+
+// countStable counts the stable instances of a step. It records the excused ones, so that readers need not judge them.
+func (ro *rollouts) countStable(r *rollout, step steps.Step) (stable int) {
+	var excused []uint32
+	for number := range r.instancesOf(step) {
+		if !ro.isStable(r, number) {
+			continue
+		}
+		stable++
+		if !r.job.isReadyOn(number, r.deploy.class.version()) && !r.isOutOfRetries(number) {
+			excused = append(excused, number)
+		}
+	}
+	if slices.Sort(excused); !slices.Equal(excused, r.rec.Excused) {
+		ro.editRollout(r).Excused = excused
+	}
+	return stable
 }
 
 // evaluateStep starts the next deploy step if the current one is complete, and fails the deploy if it takes too long.

@@ -102,7 +102,7 @@ func (sv *services) applyWait(wait reconcile.Wait) {
 		if j.stopWait == "" {
 			j.stopWait = describeRefusal(t, text) + sv.unavailableNote(j)
 		}
-		if sv.placer.HasAbsentAgents() {
+		if len(sv.absent) > 0 {
 			sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
 		}
 	case reconcile.ForRemaining:
@@ -125,7 +125,11 @@ func describeRefusal(t *task, obstacle string) string {
 // recordStopWait records what applyWait has noted since the last call.
 func (sv *services) recordStopWait(j *job) {
 	if j.rec.StopWait != j.stopWait {
-		sv.editJob(j).StopWait = j.stopWait
+		rec := sv.editJob(j)
+		if rec.StopWait == "" {
+			rec.StopWaitSince = sv.now
+		}
+		rec.StopWait = j.stopWait
 	}
 	j.stopWait, j.awaitsRoom = "", false
 }

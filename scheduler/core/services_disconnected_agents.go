@@ -9,14 +9,14 @@ type absentCount struct {
 // absentInstances counts the instances that seem to serve, but whose agents the master has no contact with. Mesos takes
 // minutes to report their tasks as unreachable.
 func (s *state) absentInstances(j *job) int {
-	if !s.placer.HasAbsentAgents() {
+	if len(s.absent) == 0 {
 		return 0
 	}
 	if j.absent.step != s.step {
 		j.absent = absentCount{step: s.step}
 		s.placer.Visits += len(j.slots)
 		for _, slot := range j.slots {
-			if t := slot.serving(); t != nil && s.placer.IsAbsent(t.rec.Agent) {
+			if t := slot.serving(); t != nil && !s.serves(t) {
 				j.absent.n++
 			}
 		}

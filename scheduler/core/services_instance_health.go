@@ -5,43 +5,49 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/disruption"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
-	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// This file describes tasks to the packages instance and disruption.
+// This file asks package service about single tasks and instances, and adds what only the leader knows.
+
+func (s *state) routeOf(t *task) service.Route { return service.RouteOf(t.job.rec, s.absent, t.rec) }
 
 // instanceHealth returns the health of an instance, by the task that is closest to serving it.
 func (s *state) instanceHealth(slot *slot) instance.Health {
-	t := slot.incumbent()
-	if t == nil {
-		t = slot.find(func(t *task) bool { return !t.isWithheld() })
+	if len(slot.live) == 0 {
+		return instance.Missing
 	}
-	health, _ := s.healthOf(t)
+	const usualTasks = 4 // fit on the stack
+	tasks := make([]*record.Task, 0, usualTasks)
+	for _, t := range slot.live {
+		tasks = append(tasks, t.rec)
+	}
+	in := service.InstanceOf(slot.live[0].job.rec, s.absent, tasks[0].Instance, tasks)
+	if in.Task == nil || in.Route.IsWithheld {
+		return instance.Missing
+	}
+	health, _ := s.healthOf(slot.live[slices.Index(tasks, in.Task)])
 	return health
 }
 
-// healthOf is instance.HealthOf for a live task of a service, which may be nil.
+// healthOf is service.HealthOf for a live task of a service, which may be nil.
 func (s *state) healthOf(t *task) (health instance.Health, until int64) {
-	if t == nil || t.stopping() {
+	if t == nil {
 		return instance.Missing, 0
 	}
-	if t.rec.Exited && t.rec.ReadyAt != 0 { // it is cleaning up, not slow to start
-		return instance.Missing, 0
-	}
-	if !t.launched() && t.rec.QuickFailures == 0 && s.lacksAgentsInOutage(t.job) {
+	timing := service.Timing{Now: s.now, Deadline: t.job.target().class.spec.Update.Deadline.Millis()}
+	switch {
+	case t.launched() || t.stopping():
+		timing.ObservedSince = max(t.job.slot(t.rec.Instance).unreadyAt, s.mesos.since)
+	case t.rec.QuickFailures == 0 && s.lacksAgentsInOutage(t.job):
 		return instance.Starting, 0 // its wait says nothing about it
+	default:
+		timing.ObservedSince = s.since()
+		timing.QueuedAt = s.placeFreedAt(t)
+		timing.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t)
 	}
-	observed := instance.Task{
-		State: t.observedState(), IsDisconnected: s.isDisconnected(t), HasBeenReady: t.rec.ReadyAt != 0,
-		QuickFailures: t.ownQuickFailures(), CreatedAt: t.rec.CreatedAt,
-		Since: max(t.job.slot(t.rec.Instance).unreadyAt, s.mesos.since),
-	}
-	if !t.launched() {
-		observed.CreatedAt = max(t.rec.CreatedAt, s.placeFreedAt(t))
-		observed.Since = s.since(observed.CreatedAt, t.rec.NotBefore)
-		observed.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t)
-	}
-	return instance.HealthOf(observed, t.job.target().class.spec.Update.Deadline.Millis(), s.now)
+	return service.HealthOf(t.rec, s.routeOf(t), timing)
 }
 
 // placeFreedAt returns until when a pending task may have waited for the place of the one that it restarts.
@@ -82,41 +88,23 @@ func (s *state) isCrashLooping(t *task) bool {
 
 // isDisconnected reports whether the master has no contact with a task's agent. Mesos takes minutes to report such a
 // task as unreachable.
-func (s *state) isDisconnected(t *task) bool { return t.launched() && s.placer.IsAbsent(t.rec.Agent) }
+func (s *state) isDisconnected(t *task) bool { return t.launched() && !s.isConfirmed(t) }
 
 // isConfirmed reports whether Mesos vouches for the state of a task: its agent is connected, and has reregistered since
 // the last failover of the master.
-func (s *state) isConfirmed(t *task) bool {
-	return t.rec.State != taskUnreachable && !s.isDisconnected(t) && !s.mesos.recovered[t.rec.Agent]
-}
+func (s *state) isConfirmed(t *task) bool { return s.routeOf(t).Contact == service.Confirmed }
 
 // serves reports whether clients can count on a task. Being ready includes its ServerSet and its load balancer.
-func (s *state) serves(t *task) bool {
-	return t.rec.Ready && !t.stopping() && !t.isWithheld() && s.isConfirmed(t)
-}
+func (s *state) serves(t *task) bool { return s.routeOf(t).Serves() }
 
 func (s *state) hasUnreachableVolume(t *task) bool {
 	isUnreachable := func(v *volume) bool { return v.isNeeded() && v.rec.UnreachableAt != 0 }
 	return t.class.isStateful() && slices.ContainsFunc(s.storage.byJob[t.rec.Job].attached(t.rec.Instance), isUnreachable)
 }
 
-func (t *task) observedState() reconcile.State {
-	switch {
-	case t.rec.Ready:
-		return reconcile.Ready
-	case t.rec.State == taskPending:
-		return reconcile.Pending
-	case t.rec.State == taskUnreachable:
-		return reconcile.Unreachable
-	case t.rec.IsUnready(), t.rec.Proven && t.rec.ReadyAt != 0:
-		return reconcile.Unready
-	}
-	return reconcile.Starting
-}
-
 // isAvailable reports whether an instance is healthy. It is fast for the steady ones.
 func (s *state) isAvailable(j *job, number uint32) bool {
-	if _, isSteady := j.steadyOn(number); isSteady && !j.hasWithheldSet() && !s.placer.HasAbsentAgents() {
+	if _, isSteady := j.steadyOn(number); isSteady && !j.hasWithheldSet() && len(s.absent) == 0 {
 		return true
 	}
 	return s.instanceHealth(j.slot(number)) == instance.Healthy

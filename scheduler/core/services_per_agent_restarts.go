@@ -50,6 +50,6 @@ func (sv *services) isRestarting(s *slot) bool {
 	isCommitted := state.Committed != reconcile.None && state.Committed != state.Served
 	hasSameVersion := func(t *task) bool { return t.class.version() == state.Served }
 	isUpdated := isCommitted || (len(s.live) > 0 && !slices.ContainsFunc(s.live, hasSameVersion))
-	isAway := sv.placer.IsAbsent(s.agent) || slices.ContainsFunc(s.live, sv.isAway)
+	isAway := sv.absent.Has(s.agent) || slices.ContainsFunc(s.live, sv.isAway)
 	return state.Exit == instance.MadeWay && !isUpdated && !isAway
 }

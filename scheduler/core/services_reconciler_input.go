@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -121,7 +122,7 @@ func (sv *services) settledTest(j *job, p *phase) settledTest {
 	hasLeftovers := target.State == deploySuperseded || isFailedRollback || j.hasFailedRollback()
 	return settledTest{phase: p, hasWithheldSet: j.hasWithheldSet(),
 		startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
-		stoppingStays: !sv.placer.HasAbsentAgents()}
+		stoppingStays: len(sv.absent) == 0}
 }
 
 func (t settledTest) holds(s slotSummary, position int) bool {
@@ -175,7 +176,7 @@ func (sv *services) observe(t *task) reconcile.Task {
 	return reconcile.Task{
 		ID:             t.rec.Id,
 		Version:        t.class.version(),
-		State:          t.observedState(),
+		State:          service.StateOf(t.rec),
 		Mark:           t.mark(),
 		HasRun:         t.rec.RunningAt != 0,
 		IsStopping:     t.stopping(),

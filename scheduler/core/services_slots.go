@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 )
 
 // add keeps the live tasks in the order of their attempts. That of their IDs does not hold across a restore.
@@ -67,11 +68,7 @@ func (s *slot) incumbent() *task {
 	if t := s.serving(); t != nil {
 		return t
 	}
-	return s.find(func(t *task) bool {
-		mayReturn := t.rec.IsUnready() || t.rec.Proven || t.rec.State == taskUnreachable
-		isCrashing := t.rec.Exited // its end decides which version restarts
-		return (mayReturn || isCrashing) && t.hasServed()
-	})
+	return s.find(func(t *task) bool { return service.MayServeAgain(t.rec) && !t.isWithheld() })
 }
 
 func (s *slot) find(match func(*task) bool) *task {

@@ -68,7 +68,7 @@ func (sv *services) countRemaining(j *job, n int, surplus *task) {
 // noteStandIn says why a surplus task keeps running, and how to end that.
 func (sv *services) noteStandIn(t *task) {
 	j := t.job
-	if sv.placer.HasAbsentAgents() {
+	if len(sv.absent) > 0 {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
 	}
 	if j.stopWait == "" && !sv.snapshot.awaitsList {

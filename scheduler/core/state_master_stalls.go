@@ -1,6 +1,10 @@
 package core
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/service"
+)
 
 // A timeout must not blame a job, or a lack of capacity, for time that was spent waiting for the master.
 
@@ -61,7 +65,7 @@ func (t *task) isRelaunch() bool {
 	if r := t.job.rollout; r != nil && t.rec.RepeatsTurn && t.rec.CreatedAt > r.rec.ProgressAt {
 		return true
 	}
-	return t.ownQuickFailures() > 0
+	return service.OwnQuickFailures(t.rec) > 0
 }
 
 // isStillThrottled reports whether tasks that found the launch window full at a time may still be waiting for it.

@@ -291,9 +291,6 @@ type subscription struct {
 	overdue     map[string]bool // by agent: see Agents.Overdue
 	recovered   map[string]bool // by agent: see Agents.Recovered
 
-	disconnected   map[string]map[string]bool // see Observed.Disconnected
-	disconnectedAt map[string]int64           // see Observed.DisconnectedAt
-
 	number       uint32 // counts this leader's subscriptions
 	windows      windows
 	stalls       stalls

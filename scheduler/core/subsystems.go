@@ -4,6 +4,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -59,8 +60,9 @@ type state struct {
 	cfg      Config
 	trust    api.Trust // for executors
 	leader   *record.Leader
-	caller   *admit.Caller // of the request being executed
-	nextStep int64         // see stepAt
+	absent   service.AbsentAgents // as in the cluster's record
+	caller   *admit.Caller        // of the request being executed
+	nextStep int64                // see stepAt
 	// scratchTimeline is a single-entry timeline that setTaskState reuses.
 	scratchTimeline *record.Timeline
 

@@ -241,7 +241,9 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	}
 	if ts.awaitsRoute(t) || ts.awaitsConfirmation(t) {
 		if !rec.Proven {
-			ts.editTask(t).Proven = true
+			rec = ts.editTask(t)
+			rec.Proven = true
+			rec.EditWaits().ProvenAt = ts.now
 			ts.touch(t.job)
 		}
 		return

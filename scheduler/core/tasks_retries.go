@@ -77,11 +77,6 @@ func (t *task) wasExcused() bool {
 	return t.rec.Fault == faultMachine && !t.rec.Started && t.rec.Retry.GetExcused() > 0
 }
 
-// ownQuickFailures counts the quick failures before a task, without those that were excused.
-func (t *task) ownQuickFailures() int {
-	return max(int(t.rec.QuickFailures)-int(t.rec.Retry.GetExcused()), 0)
-}
-
 // homeAgent returns an agent that is known to have the next attempt's container images, "" if there is none. Elsewhere,
 // the attempt could not start while the registry is down. That is worth one more try where an instance has served.
 // Artifacts count only after a stop, whose preflight may have relied on their copies.

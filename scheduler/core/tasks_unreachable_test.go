@@ -111,6 +111,16 @@ func TestOutage_KeepsEndpointsOnlyIfMostAgentsVanish(t *testing.T) {
 	require.Zero(t, c.unconfirmed(), "four confirmed instances are enough")
 }
 
+func TestOutage_ANewLeaderKnowsThatAgentsAreDisconnected(t *testing.T) {
+	c, _ := newPartitioned(t, []string{"r1", "r2"}, onEachHost)
+	c.failOver()
+	c.must(c.service("other/prod/site", 1, `"instances":3,"limits":{"host":1}`))
+	c.run(5)
+	summary := c.core.Observe().Pending["other/prod/site"][0].Summary
+	require.Contains(t, summary, "disconnected from the Mesos master")
+	require.NotContains(t, summary, "no offer")
+}
+
 func TestOutage_DropsEndpointsAtTheLimit(t *testing.T) {
 	c, _ := newPartitioned(t, allRacks, onEachHost)
 	c.pass(outage.Limit - minute)

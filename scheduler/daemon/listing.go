@@ -158,7 +158,7 @@ func (l *lister) mislisted(v *engine.View, job string, driver *mesos.Driver) (to
 			return true
 		}
 		isRunning := t.State == record.TaskState_TASK_STATE_RUNNING
-		switch isListed, serves := driver.IsListed(t.Id), engine.IsServing(r, t); {
+		switch isListed, serves := driver.IsListed(t.Id), v.Route(r, t).IsEndpoint; {
 		case isRunning && serves && !isListed:
 			toList = append(toList, t)
 		case isRunning && !serves && isListed,

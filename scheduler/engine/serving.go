@@ -4,50 +4,60 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// IsProven reports whether a task itself is ready to serve.
-func IsProven(t *record.Task) bool {
-	return t.Ready && isRunning(t)
+// AbsentAgents returns the agents whose tasks are unconfirmed. Callers must not modify it.
+func (v *View) AbsentAgents() service.AbsentAgents { return v.absent }
+
+// setAbsentAgents follows a change of the cluster's record. It counts as a change of the jobs on those agents.
+func (v *View) setAbsentAgents(absent service.AbsentAgents) {
+	before := v.absent
+	v.absent = absent
+	invalidate := func(t *record.Task) bool {
+		v.invalidateMemo(t.Job)
+		return true
+	}
+	for agent, absence := range absent {
+		if before[agent] != absence {
+			v.AgentTasks(agent, "", invalidate)
+		}
+	}
+	for agent := range before {
+		if !absent.Has(agent) {
+			v.AgentTasks(agent, "", invalidate)
+		}
+	}
 }
 
-// IsServing reports whether a task of job r is a confirmed endpoint. A blue-green deploy withholds its own tasks until
-// it switches over, and then only its tasks serve.
-func IsServing(r *record.Job, t *record.Task) bool { return IsProven(t) && deployMayServe(r, t) }
-
-// IsEndpoint reports whether routers should have a task of job r: it serves, or is assumed to in a mass outage.
-func IsEndpoint(r *record.Job, t *record.Task) bool {
-	return (IsProven(t) || t.IsUnconfirmedEndpoint()) && deployMayServe(r, t)
-}
-
-// deployMayServe reports whether a blue-green deploy allows the tasks of t's deploy to serve. r may be nil.
-func deployMayServe(r *record.Job, t *record.Task) bool {
-	return r == nil || !r.IsWithheld(t)
+// Route returns the route of a task of job r, which is nil if it has been removed.
+func (v *View) Route(r *record.Job, t *record.Task) service.Route {
+	return service.RouteOf(r, v.absent, t)
 }
 
 // Serving returns the tasks in a job's endpoints, by instance and id.
 func (v *View) Serving(r *record.Job) []*record.Task {
-	all, _ := v.filterInstances(r, func(t *record.Task) bool { return IsEndpoint(r, t) })
+	all, _ := v.filterInstances(r, func(route service.Route) bool { return route.IsEndpoint })
 	return all
 }
 
 // Reachable returns the tasks in a job's endpoints, and those that will join them once requests can reach
 // them, by instance and id. If more is true, other tasks may follow without an event.
 func (v *View) Reachable(r *record.Job) (all []*record.Task, more bool) {
-	return v.filterInstances(r, func(t *record.Task) bool {
-		isSwitched := r.Switching != 0 && IsProven(t)
-		return IsEndpoint(r, t) || isSwitched || isRunning(t) && t.Proven && r.GetsTraffic(t)
+	return v.filterInstances(r, func(route service.Route) bool {
+		isSwitched := r.Switching != 0 && route.IsReady
+		return route.IsEndpoint || isSwitched || route.IsJoining && route.GetsTraffic
 	})
 }
 
-func (v *View) filterInstances(r *record.Job, match func(*record.Task) bool) (all []*record.Task, more bool) {
+func (v *View) filterInstances(r *record.Job, match func(service.Route) bool) (all []*record.Task, more bool) {
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		switch {
+		switch route := v.Route(r, t); {
 		case t.Run != "":
-		case match(t):
+		case match(route):
 			all = append(all, t)
-		case isRunning(t):
+		case route.IsRunning:
 			more = true
 		}
 		return true
@@ -56,11 +66,6 @@ func (v *View) filterInstances(r *record.Job, match func(*record.Task) bool) (al
 		return cmp.Or(cmp.Compare(a.Instance, b.Instance), cmp.Compare(a.Id, b.Id))
 	})
 	return all, more
-}
-
-// isRunning reports whether the main process of a task is running and should continue.
-func isRunning(t *record.Task) bool {
-	return t.State == record.TaskState_TASK_STATE_RUNNING && t.StopAt == 0 && !t.Withdrawn
 }
 
 // RollbackTarget is record.Job.RollbackTarget for a job of the view.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -32,6 +33,7 @@ type View struct {
 	byJob   *btree.BTreeG[taskItem]            // by job and id
 	byAgent *btree.BTreeG[agentTask]           // by agent and id
 	memos   *btree.Map[string, *atomic.Value]  // by job
+	absent  service.AbsentAgents               // as in the cluster's record
 
 	// Consecutive writes are mostly of neighboring tasks.
 	jobHint     btree.PathHint // of byJob
@@ -109,6 +111,8 @@ func (v *View) put(key string, m record.Message) {
 		v.invalidateMemo(r.Job)
 	} else if job, ok := strings.CutPrefix(key, jobQuarantinePrefix); ok {
 		v.invalidateMemo(job)
+	} else if cluster, ok := m.(*record.Cluster); ok {
+		v.setAbsentAgents(service.AbsentAgentsOf(cluster))
 	}
 }
 
@@ -137,8 +141,9 @@ func (v *View) invalidateMemo(job string) {
 	}
 }
 
-// Memo caches a value that a reader has derived from a job, its deploys, its tasks, its quarantine and its runs without
-// a task, such as workflow runs, until one of them changes. It is nil if there is no such job.
+// Memo caches a value that a reader has derived from a job, its deploys, its tasks, the absence of their agents, its
+// quarantine and its runs without a task, such as workflow runs, until one of them changes. It is nil if there is no
+// such job.
 func (v *View) Memo(job string) *atomic.Value {
 	memo, _ := v.memos.Get(job)
 	return memo

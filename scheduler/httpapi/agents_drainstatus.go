@@ -9,8 +9,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -101,7 +101,7 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		return fmt.Sprintf("cannot move, since its volume is here, and %s: `perigee kill %s` stops it now, and "+
 			"`perigee volume abandon %s` moves it without its data", when, t.Name(), volume.Id)
 	}
-	next := replacementOf(v, t)
+	next := service.Describe(v, v.Job(t.Job)).Successor(t)
 	switch {
 	case t.GetReplaceWait() != "" && next == nil:
 		return "keeps running: " + t.GetReplaceWait()
@@ -121,17 +121,4 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		return "its replacement starts on " + next.Host
 	}
 	return "its replacement serves"
-}
-
-// replacementOf returns the newer task of t's instance and generation that is meant to stay, or nil.
-func replacementOf(v *engine.View, t *record.Task) (next *record.Task) {
-	gens := attention.NewGenerations(v, t.Job)
-	v.JobTasks(t.Job, "", func(o *record.Task) bool {
-		isNewer := o.Run == "" && o.Instance == t.Instance && o.Attempt > t.Attempt
-		if isNewer && !o.State.Terminal() && o.StopAt == 0 && gens.Get(o.Deploy) == gens.Get(t.Deploy) {
-			next = o
-		}
-		return true
-	})
-	return next
 }

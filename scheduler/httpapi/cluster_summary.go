@@ -161,15 +161,15 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 			out.Statuses[attention.JobStatus(r, f)]++
 			team.Jobs++
 			problems := s.finder.OfJob(v, r, f)
-			out.Health[attention.JobHealth(v, r, f, problems)]++
+			out.Health[attention.JobHealth(r, f, problems)]++
 			if len(problems) > 0 {
 				out.Attention = append(out.Attention, problems...)
-				impact := attention.JobImpact(v, r, f, problems)
+				impact := attention.JobImpact(r, f, problems)
 				impact.Production = s.isProduction(r.Key)
 				out.Impacts = append(out.Impacts, impact)
 			}
 		}
-		counts := f.CurrentCounts(v, r)
+		counts := f.Tasks.Counts
 		addCounts(&team.Tasks, counts)
 		addCounts(&out.Tasks, counts)
 		return true

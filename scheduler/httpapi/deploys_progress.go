@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/staleness"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
@@ -27,7 +28,7 @@ func (s *handlerDeps) apiDeploy(
 	if p == nil || p.Spec.Kind != api.KindService {
 		return out
 	}
-	out.Updated, out.Instances = tasks.Proven[d.TaskGeneration()], int(r.Instances)
+	out.Updated, out.Instances = tasks.Updated[d.TaskGeneration()], int(r.Instances)
 	if t := beforeTask(v, d); t != nil {
 		out.Before.Task = t.Id
 	}
@@ -87,12 +88,13 @@ type liveRollout struct {
 	mesosAwaySince *time.Time
 }
 
-// slot is an instance: its live tasks, and the deploy's last task in it that has ended.
+// slot is an instance as a deploy sees it.
 type slot struct {
-	newest, old, ended *record.Task
-	gen                uint32 // of newest
-	ready              bool   // a task of the deploy is ready to serve
-	rollbackReady      bool   // a task of generation rollbackGen is ready to serve
+	newest, old *record.Task // see service.Description.Move
+	ended       *record.Task // the deploy's last task in it that has ended by itself
+	gen         uint32       // of newest
+	// route and rollbackRoute are those of the instance on the deploy's generation, and on rollbackGen.
+	route, rollbackRoute service.Route
 }
 
 func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record.Rollout, spec *api.Spec) *liveRollout {
@@ -100,53 +102,21 @@ func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record
 	g.step = g.policy.Step(rec.Step, int(r.Instances))
 	g.members = steps.MembersOf(r, rec, g.step)
 	g.mesosAwaySince = v.Leader().MesosAwaySince(time.Now())
-	gens := attention.NewGenerations(v, r.Key)
+	described := service.Describe(v, r)
 	if rec.Back != 0 {
-		g.rollbackGen = gens.Get(rec.Back)
+		g.rollbackGen = described.Version(rec.Back)
 	}
 	g.slots = make([]slot, r.Instances)
-	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		if i, ok := r.PositionOf(t.Instance); ok && t.Run == "" && !t.IsPresumedLost() {
-			g.slots[i].add(t, gens.Get(t.Deploy), g)
+	for position, in := range described.Instances() {
+		s, updated := &g.slots[position], described.OnVersion(in, g.gen)
+		s.route = updated.Route
+		s.rollbackRoute = described.OnVersion(in, g.rollbackGen).Route
+		s.ended = updated.LastEnded(func(t *record.Task) bool { return t.StopAt == 0 })
+		if s.newest, s.old = described.Move(in, g.wantedGen()); s.newest != nil {
+			s.gen = described.Version(s.newest.Deploy)
 		}
-		return true
-	})
+	}
 	return g
-}
-
-// add adds a task of the instance.
-func (s *slot) add(t *record.Task, gen uint32, g *liveRollout) {
-	if t.State.Terminal() {
-		if gen == g.gen && t.StopAt == 0 && (s.ended == nil || s.ended.EndedAt <= t.EndedAt) {
-			s.ended = t
-		}
-		return
-	}
-	if engine.IsProven(t) {
-		isOfRollback := g.rollbackGen != 0 && gen == g.rollbackGen
-		s.ready = s.ready || gen == g.gen
-		s.rollbackReady = s.rollbackReady || isOfRollback
-	}
-	other := t
-	if s.newest == nil || s.prefers(t, gen, g.wantedGen()) {
-		other = s.newest
-		s.newest, s.gen = t, gen
-	}
-	if !s.old.GetReady() {
-		s.old = other
-	}
-}
-
-// prefers reports whether t, of the generation gen, shows the instance's progress better than s.newest: only t is meant
-// to stay, only t is of the wanted generation, or t came later.
-func (s *slot) prefers(t *record.Task, gen, wanted uint32) bool {
-	if (t.StopAt == 0) != (s.newest.StopAt == 0) {
-		return t.StopAt == 0
-	}
-	if (gen == wanted) != (s.gen == wanted) {
-		return gen == wanted
-	}
-	return t.Attempt > s.newest.Attempt
 }
 
 // wantedGen returns the generation that instances move to.
@@ -164,9 +134,9 @@ func (g *liveRollout) isRollingBack() bool {
 // isStable reports whether an instance needs no further work in the current deploy step.
 func (g *liveRollout) isStable(i int) bool {
 	if g.isRollingBack() {
-		return g.slots[i].rollbackReady
+		return g.slots[i].rollbackRoute.IsReady
 	}
-	return !g.members.Has(i) || g.slots[i].ready || g.policy.IsOutOfRetries(g.rec, g.job.InstanceAt(i))
+	return !g.members.Has(i) || g.slots[i].route.IsReady || g.policy.IsExcused(g.rec, g.job.InstanceAt(i))
 }
 
 // toAPI returns the API's form of the rollout, including the progress of each instance.
@@ -266,7 +236,7 @@ func (g *liveRollout) waitReason() string {
 func (g *liveRollout) countOldSet() (ready, size int) {
 	size = steps.OldSetSize(g.job, g.rec)
 	for _, s := range g.slots[:size] {
-		if s.rollbackReady {
+		if s.rollbackRoute.IsReady {
 			ready++
 		}
 	}
@@ -355,7 +325,7 @@ func (g *liveRollout) progress(i int) api.InstanceProgress {
 	out.Moved = s.newest != nil && s.gen == g.gen || !g.isRollingBack() && g.members.Has(i)
 	if t := s.newest; t != nil {
 		out.Deploy, out.Task, out.State, out.Host = t.Deploy, t.Id, enumName(taskStates, int32(t.State)), t.Host
-		out.Ready = engine.IsProven(t)
+		out.Ready = g.v.Route(g.job, t).IsReady
 		if !out.Ready {
 			out.Message = notReadyReason(t)
 		}

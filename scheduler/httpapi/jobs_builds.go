@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/buildname"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -44,18 +45,20 @@ func (s *handlerDeps) buildsOf(v *engine.View, r *record.Job, f *attention.Facts
 
 // placedByDeploy counts a job's tasks on agents. Those that the current deploy need not replace count as its own.
 func placedByDeploy(v *engine.View, r *record.Job) map[uint32]int {
-	counts, gens := map[uint32]int{}, attention.NewGenerations(v, r.Key)
+	counts := map[uint32]int{}
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		if t.State.Terminal() || t.Agent == "" || t.IsPresumedLost() {
-			return true
-		}
-		if gens.Get(t.Deploy) == gens.Get(r.Deploy) {
-			counts[r.Deploy]++
-		} else {
+		if !t.State.Terminal() && t.Agent != "" && !t.IsPresumedLost() {
 			counts[t.Deploy]++
 		}
 		return true
 	})
+	current := service.VersionOf(v, r.Key, r.Deploy)
+	for deploy, n := range maps.Clone(counts) {
+		if deploy != r.Deploy && service.VersionOf(v, r.Key, deploy) == current {
+			counts[r.Deploy] += n
+			delete(counts, deploy)
+		}
+	}
 	return counts
 }
 

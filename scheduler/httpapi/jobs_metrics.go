@@ -28,7 +28,7 @@ func (s *handlerDeps) JobStats(yield func(JobStats) bool) {
 			return true
 		}
 		f := s.finder.FactsOf(v, r)
-		out := JobStats{Job: r.Key, Kind: f.Kind, CreatedAt: r.CreatedAt, Tasks: f.CurrentCounts(v, r),
+		out := JobStats{Job: r.Key, Kind: f.Kind, CreatedAt: r.CreatedAt, Tasks: f.Tasks.Counts,
 			Wanted: attention.WantedInstances(r, f), Production: s.isProduction(r.Key),
 			Schedule: f.Schedule, SucceededAt: r.Results.GetSucceededAt()}
 		if r.Workflow == "" {

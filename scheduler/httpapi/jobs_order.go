@@ -123,5 +123,5 @@ func newestFirst(at int64) int64 {
 
 func (s *handlerDeps) healthOf(v *engine.View, r *record.Job) api.JobHealth {
 	f := s.finder.FactsOf(v, r)
-	return attention.JobHealth(v, r, f, s.finder.OfJob(v, r, f))
+	return attention.JobHealth(r, f, s.finder.OfJob(v, r, f))
 }

@@ -25,14 +25,13 @@ func scaleStatusOf(v *engine.View, r *record.Job, j *api.Job) *api.ScaleStatus {
 // countInstances counts the instances that serve, and the live tasks of instances that the service no longer has.
 // As in the job's counts, a task is not ready on a disconnected agent, but stays ready through a master failover.
 func countInstances(v *engine.View, r *record.Job) (ready, surplus int) {
-	isDisconnected := v.Observed.Disconnected[r.Key]
 	serves := make([]bool, r.Instances)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		position, isWanted := r.PositionOf(t.Instance)
 		if !isWanted && !t.State.Terminal() {
 			surplus++
 		}
-		if isWanted && !serves[position] && engine.IsServing(r, t) && !isDisconnected[t.Id] {
+		if isWanted && !serves[position] && v.Route(r, t).CountsAsReady() {
 			serves[position] = true
 			ready++
 		}

@@ -52,8 +52,22 @@ func scalingFailure(r *record.Job) string {
 	return fmt.Sprintf("%s has this spec, but %s; `perigee explain %[1]s` says why", r.Key, r.Scaling.Reason)
 }
 
-func unconfirmedTasks(v *engine.View, job string) []api.UnconfirmedTask {
-	return v.Observed.Unconfirmed(job, func(yield func(*record.Task) bool) { v.JobTasks(job, "", yield) })
+func unconfirmedTasks(v *engine.View, job string) (all []api.UnconfirmedTask) {
+	if len(v.AbsentAgents()) == 0 {
+		return nil
+	}
+	r := v.Job(job)
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		if v.Route(r, t).IsUnconfirmed() {
+			u := api.UnconfirmedTask{ID: t.Id, Run: t.Run, Host: t.Host, Ready: t.Ready}
+			if t.Run == "" {
+				u.Instance = new(int(t.Instance))
+			}
+			all = append(all, u)
+		}
+		return true
+	})
+	return all
 }
 
 // scalingOf returns nil if the job has no scaling, or is nil.

@@ -33,21 +33,20 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
 		IntentRevision: r.IntentRevision(),
 		Deploy:         r.Deploy, State: facts.State, Paused: r.Paused, PauseReason: r.PauseReason,
-		Tasks:   facts.CurrentCounts(v, r),
+		Tasks:   facts.Tasks.Counts,
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),
 		Status: attention.JobStatus(r, facts), Production: s.isProduction(r.Key), SecretWait: r.SecretWait,
 		ActiveRuns: facts.Active, WaitingRuns: facts.Waiting, Builds: s.buildsOf(v, r, facts).List,
-		LastResult: attention.LastResult(r), Health: attention.JobHealth(v, r, facts, problems),
+		LastResult: attention.LastResult(r), Health: attention.JobHealth(r, facts, problems),
 		Attention: callerOf(ctx).redactAttention(problems), Defaults: current.Edition(),
 	}
-	unconfirmed := unconfirmedTasks(v, r.Key)
-	j.Tasks.Unconfirmed = len(unconfirmed)
 	j.MesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	if withSpec {
 		j.RollbackTo, _ = v.RollbackTarget(r, 0)
 		j.DeployGroup = membershipOf(v, r.Key)
-		j.Unconfirmed, j.Pending = unconfirmed, withHolders(callerOf(ctx), v, r.Key, j.Pending)
+		j.Unconfirmed = unconfirmedTasks(v, r.Key)
+		j.Pending = withHolders(callerOf(ctx), v, r.Key, j.Pending)
 	}
 	if p := s.specs.Get(current); p != nil {
 		j.Kind = p.Spec.Kind
@@ -124,7 +123,7 @@ func envOf(r *record.Run) map[string]string {
 func (s *handlerDeps) apiTask(ctx context.Context, v *engine.View, r *record.Task) api.Task {
 	t := api.Task{
 		ID: r.Id, Job: r.Job, Deploy: r.Deploy, Run: r.Run, Attempt: int(r.Attempt),
-		State: enumName(taskStates, int32(r.State)), Ready: engine.IsServing(v.Job(r.Job), r),
+		State: enumName(taskStates, int32(r.State)), Ready: v.Route(v.Job(r.Job), r).IsReadyEndpoint(),
 		Message: callerOf(ctx).withoutPreemptor(r.Message), Reason: r.Reason, Check: r.Check,
 		CheckFailures: int(r.CheckFailures), ReadyCheck: r.GetReadyCheck(), ReadyFailures: int(r.ReadyFailures),
 		ReadyWait: readyWaitOf(r), Executor: r.ExecutorRelease(),

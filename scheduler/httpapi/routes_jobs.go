@@ -16,8 +16,7 @@ func (r routes) jobs() {
 	r.tag = "jobs"
 	read(r, operation{id: "list-jobs", route: "GET /v1/jobs", summary: "List jobs",
 		description: "The jobs are listed without their specs.",
-		perm:        reader(ofAnyTeam),
-		servedBy:    leaderIf(awaitsAgents)}, jobs.listJobs)
+		perm:        reader(ofAnyTeam)}, jobs.listJobs)
 	read(r, operation{id: "get-job", route: "GET " + jobPath, summary: "Get a job with its spec",
 		perm: reader(ofJob), servedBy: leaderIf(jobNeedsLeader),
 		headers: headerDocs{etag: "Revision of the job, for If-Match"}}, jobs.getJob)

@@ -96,18 +96,12 @@ func leaderIf(needsLeader func(*handlerDeps, *engine.View, map[string]string) bo
 	return readRouting{needsLeader: needsLeader}
 }
 
-// awaitsAgents reports whether tasks may be unconfirmed. Only the leader knows which.
-func awaitsAgents(_ *handlerDeps, v *engine.View, _ map[string]string) bool {
-	return v.Cluster().GetAwaitsAgents()
-}
-
 // jobNeedsLeader reports whether the leader knows more about a job: why its tasks wait, or whether they are
-// announced or unconfirmed.
+// announced.
 func jobNeedsLeader(s *handlerDeps, v *engine.View, path map[string]string) bool {
 	job := JobPath{path["team"], path["stage"], path["name"]}.key()
 	r := v.Job(job)
-	return awaitsAgents(s, v, path) || len(countPending(v, job)) > 0 ||
-		r != nil && s.announces(s.specs.Get(v.Deploy(job, r.Deploy)))
+	return len(countPending(v, job)) > 0 || r != nil && s.announces(s.specs.Get(v.Deploy(job, r.Deploy)))
 }
 
 // isTaskPending reports whether a task is pending. Only the leader knows why.

@@ -809,13 +809,13 @@ type Cluster struct {
 	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`                // restores in the state's past, oldest first
 	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`             // restored, and the tasks in Mesos are not fully known yet: nothing is launched
 	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                    // random; schedulers authenticate each other with it and derive keys from it
-	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"`     // some agents have not reregistered since the master failed over; the leader knows which
 	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                      // absent until a leader has recorded it
 	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`            // each api.AttentionReason that an event has raised, and none has resolved
 	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`                  // absent unless most agents have vanished together
 	RemovedJobs     []*RemovedJob          `protobuf:"bytes,150,rep,name=removed_jobs,proto3" json:"removed_jobs,omitempty"`      // the latest ones, oldest first
 	FirstVersion    string                 `protobuf:"bytes,190,opt,name=first_version,proto3" json:"first_version,omitempty"`    // of the scheduler that created the cluster; empty up to 102349f9
 	RecordVersion   uint32                 `protobuf:"varint,200,opt,name=record_version,proto3" json:"record_version,omitempty"` // of the state's records: see record.Version; 0 up to 7f30900c
+	AbsentAgents    []*AbsentAgents        `protobuf:"bytes,230,rep,name=absent_agents,proto3" json:"absent_agents,omitempty"`    // those with unconfirmed tasks, as of the master's last list
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -899,13 +899,6 @@ func (x *Cluster) GetSecret() []byte {
 	return nil
 }
 
-func (x *Cluster) GetAwaitsAgents() bool {
-	if x != nil {
-		return x.AwaitsAgents
-	}
-	return false
-}
-
 func (x *Cluster) GetTrust() *Trust {
 	if x != nil {
 		return x.Trust
@@ -948,6 +941,83 @@ func (x *Cluster) GetRecordVersion() uint32 {
 	return 0
 }
 
+func (x *Cluster) GetAbsentAgents() []*AbsentAgents {
+	if x != nil {
+		return x.AbsentAgents
+	}
+	return nil
+}
+
+// AbsentAgents are agents that lost their connection to the master together. After a failover of the master, that is
+// all of them, so their IDs are stored without the long prefix that they share.
+type AbsentAgents struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Suffixes      []string               `protobuf:"bytes,2,rep,name=suffixes,proto3" json:"suffixes,omitempty"`
+	Since         int64                  `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	Recovered     bool                   `protobuf:"varint,4,opt,name=recovered,proto3" json:"recovered,omitempty"` // the master is new, and waits for them to reregister
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbsentAgents) Reset() {
+	*x = AbsentAgents{}
+	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbsentAgents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbsentAgents) ProtoMessage() {}
+
+func (x *AbsentAgents) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbsentAgents.ProtoReflect.Descriptor instead.
+func (*AbsentAgents) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AbsentAgents) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *AbsentAgents) GetSuffixes() []string {
+	if x != nil {
+		return x.Suffixes
+	}
+	return nil
+}
+
+func (x *AbsentAgents) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *AbsentAgents) GetRecovered() bool {
+	if x != nil {
+		return x.Recovered
+	}
+	return false
+}
+
 // Outage is the loss of most agents at once; see package core/outage.
 type Outage struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -963,7 +1033,7 @@ type Outage struct {
 
 func (x *Outage) Reset() {
 	*x = Outage{}
-	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	mi := &file_scheduler_record_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1045,7 @@ func (x *Outage) String() string {
 func (*Outage) ProtoMessage() {}
 
 func (x *Outage) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	mi := &file_scheduler_record_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1058,7 @@ func (x *Outage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outage.ProtoReflect.Descriptor instead.
 func (*Outage) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Outage) GetSince() int64 {
@@ -1043,7 +1113,7 @@ type Leader struct {
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_scheduler_record_record_proto_msgTypes[4]
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1125,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[4]
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1138,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Leader) GetScheduler() string {
@@ -1151,10 +1221,11 @@ type Job struct {
 	PastSchedules []*PastSchedule `protobuf:"bytes,41,rep,name=past_schedules,proto3" json:"past_schedules,omitempty"`  // oldest first
 	Results       *Results        `protobuf:"bytes,70,opt,name=results,proto3" json:"results,omitempty"`                // of its runs; unset until one has ended
 	// For a per-agent service: the gaps in the numbers of its instances, in order. They do not count in instances.
-	Vacant    []uint32 `protobuf:"varint,71,rep,packed,name=vacant,proto3" json:"vacant,omitempty"`
-	Uncovered string   `protobuf:"bytes,72,opt,name=uncovered,proto3" json:"uncovered,omitempty"` // for a per-agent service: why some matching agents get no instance; "" if all do
-	StopWait  string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
-	Misplaced string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
+	Vacant        []uint32 `protobuf:"varint,71,rep,packed,name=vacant,proto3" json:"vacant,omitempty"`
+	Uncovered     string   `protobuf:"bytes,72,opt,name=uncovered,proto3" json:"uncovered,omitempty"`               // for a per-agent service: why some matching agents get no instance; "" if all do
+	StopWait      string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"`               // why an instance keeps a task that should be replaced; "" if none does
+	StopWaitSince int64    `protobuf:"varint,230,opt,name=stop_wait_since,proto3" json:"stop_wait_since,omitempty"` // since when stop_wait has been set
+	Misplaced     string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"`               // why an instance that cannot move is not where its spec wants it; "" if all are
 	// Set for the temporary job of a one-off task.
 	Volume            string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`            // ID
 	OneOff            string       `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`          // api.OneOff
@@ -1179,7 +1250,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1262,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1275,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Job) GetKey() string {
@@ -1410,6 +1481,13 @@ func (x *Job) GetStopWait() string {
 	return ""
 }
 
+func (x *Job) GetStopWaitSince() int64 {
+	if x != nil {
+		return x.StopWaitSince
+	}
+	return 0
+}
+
 func (x *Job) GetMisplaced() string {
 	if x != nil {
 		return x.Misplaced
@@ -1544,7 +1622,7 @@ type SourceCheck struct {
 
 func (x *SourceCheck) Reset() {
 	*x = SourceCheck{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1634,7 @@ func (x *SourceCheck) String() string {
 func (*SourceCheck) ProtoMessage() {}
 
 func (x *SourceCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1647,7 @@ func (x *SourceCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceCheck.ProtoReflect.Descriptor instead.
 func (*SourceCheck) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SourceCheck) GetId() uint64 {
@@ -1635,7 +1713,7 @@ type Intent struct {
 
 func (x *Intent) Reset() {
 	*x = Intent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1725,7 @@ func (x *Intent) String() string {
 func (*Intent) ProtoMessage() {}
 
 func (x *Intent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1738,7 @@ func (x *Intent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intent.ProtoReflect.Descriptor instead.
 func (*Intent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Intent) GetRevision() uint64 {
@@ -1751,7 +1829,7 @@ type RemovedJob struct {
 
 func (x *RemovedJob) Reset() {
 	*x = RemovedJob{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1841,7 @@ func (x *RemovedJob) String() string {
 func (*RemovedJob) ProtoMessage() {}
 
 func (x *RemovedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1854,7 @@ func (x *RemovedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedJob.ProtoReflect.Descriptor instead.
 func (*RemovedJob) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemovedJob) GetKeyHash() uint64 {
@@ -1807,7 +1885,7 @@ type RejectedSecret struct {
 
 func (x *RejectedSecret) Reset() {
 	*x = RejectedSecret{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +1897,7 @@ func (x *RejectedSecret) String() string {
 func (*RejectedSecret) ProtoMessage() {}
 
 func (x *RejectedSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +1910,7 @@ func (x *RejectedSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedSecret.ProtoReflect.Descriptor instead.
 func (*RejectedSecret) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RejectedSecret) GetVersion() uint32 {
@@ -1880,7 +1958,7 @@ type InstanceNumbers struct {
 
 func (x *InstanceNumbers) Reset() {
 	*x = InstanceNumbers{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +1970,7 @@ func (x *InstanceNumbers) String() string {
 func (*InstanceNumbers) ProtoMessage() {}
 
 func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +1983,7 @@ func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceNumbers.ProtoReflect.Descriptor instead.
 func (*InstanceNumbers) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InstanceNumbers) GetNumbers() []uint32 {
@@ -1931,7 +2009,7 @@ type Scaling struct {
 
 func (x *Scaling) Reset() {
 	*x = Scaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1943,7 +2021,7 @@ func (x *Scaling) String() string {
 func (*Scaling) ProtoMessage() {}
 
 func (x *Scaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1956,7 +2034,7 @@ func (x *Scaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scaling.ProtoReflect.Descriptor instead.
 func (*Scaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Scaling) GetState() DeployState {
@@ -2020,7 +2098,7 @@ type Stopwatch struct {
 
 func (x *Stopwatch) Reset() {
 	*x = Stopwatch{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2032,7 +2110,7 @@ func (x *Stopwatch) String() string {
 func (*Stopwatch) ProtoMessage() {}
 
 func (x *Stopwatch) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +2123,7 @@ func (x *Stopwatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stopwatch.ProtoReflect.Descriptor instead.
 func (*Stopwatch) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Stopwatch) GetAt() int64 {
@@ -2083,7 +2161,7 @@ type ScaleSnapshot struct {
 
 func (x *ScaleSnapshot) Reset() {
 	*x = ScaleSnapshot{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2095,7 +2173,7 @@ func (x *ScaleSnapshot) String() string {
 func (*ScaleSnapshot) ProtoMessage() {}
 
 func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2108,7 +2186,7 @@ func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
 func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ScaleSnapshot) GetTimedScale() *Timed {
@@ -2153,7 +2231,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2243,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2256,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -2228,7 +2306,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2318,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2331,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -2292,7 +2370,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2382,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2395,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -2375,7 +2453,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2465,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2478,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -2469,7 +2547,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2559,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2572,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Deploy) GetJob() string {
@@ -2699,7 +2777,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2789,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2802,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2796,30 +2874,32 @@ type Rollout struct {
 	FromPause        bool                   `protobuf:"varint,32,opt,name=from_pause,proto3" json:"from_pause,omitempty"`       // the job was paused when the deploy began: nothing ran, so all instances start at once
 	AwaitsResume     bool                   `protobuf:"varint,33,opt,name=awaits_resume,proto3" json:"awaits_resume,omitempty"` // the job has been paused since the deploy began, and no instance has moved
 	// Instances of a per-agent service that the deploy no longer waits for, since their agents are full or unreachable.
-	Skipped        map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	VolumeWait     string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
-	InstancesAfter *uint32         `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
-	ScaleBefore    *ScaleSnapshot  `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
-	Early          []uint32        `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`        // instances that have their turn ahead of lower ones, in order; see steps.Members
-	StopsFirst     bool            `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`   // an earlier version allows no overlap, although the deploy's own does
-	AwaitsAgent    bool            `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"` // its deadline does not run, since it only waits for a lost agent
-	LostAgents     uint32          `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`   // of a per-agent service: how many were lost under a new task that had not been ready
-	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`        // the last of them
-	Stopwatch      *Stopwatch      `protobuf:"bytes,101,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
-	BarredHosts    []string        `protobuf:"bytes,102,rep,name=barred_hosts,proto3" json:"barred_hosts,omitempty"`        // of a per-agent service: they refused the new task after the old one had stopped
-	SidecarsProven bool            `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
-	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
-	OldIsDown      bool            `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
-	Unchecked      bool            `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"`             // a user has asked that its stops wait for no preflight
-	SkipsStandby   bool            `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
-	Announced      bool            `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place, or of the switch of a blue-green deploy: its ServerSet has been written
+	Skipped map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Instances that the step does not wait for, since they were damaged before or are beyond the capacity, in order.
+	Excused        []uint32       `protobuf:"varint,230,rep,packed,name=excused,proto3" json:"excused,omitempty"`
+	VolumeWait     string         `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
+	InstancesAfter *uint32        `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
+	ScaleBefore    *ScaleSnapshot `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
+	Early          []uint32       `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`        // instances that have their turn ahead of lower ones, in order; see steps.Members
+	StopsFirst     bool           `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`   // an earlier version allows no overlap, although the deploy's own does
+	AwaitsAgent    bool           `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"` // its deadline does not run, since it only waits for a lost agent
+	LostAgents     uint32         `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`   // of a per-agent service: how many were lost under a new task that had not been ready
+	LostHost       string         `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`        // the last of them
+	Stopwatch      *Stopwatch     `protobuf:"bytes,101,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
+	BarredHosts    []string       `protobuf:"bytes,102,rep,name=barred_hosts,proto3" json:"barred_hosts,omitempty"`        // of a per-agent service: they refused the new task after the old one had stopped
+	SidecarsProven bool           `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
+	HasBeenReady   bool           `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
+	OldIsDown      bool           `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
+	Unchecked      bool           `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"`             // a user has asked that its stops wait for no preflight
+	SkipsStandby   bool           `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
+	Announced      bool           `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place, or of the switch of a blue-green deploy: its ServerSet has been written
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2911,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2924,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Rollout) GetJob() string {
@@ -3099,6 +3179,13 @@ func (x *Rollout) GetSkipped() map[uint32]bool {
 	return nil
 }
 
+func (x *Rollout) GetExcused() []uint32 {
+	if x != nil {
+		return x.Excused
+	}
+	return nil
+}
+
 func (x *Rollout) GetVolumeWait() string {
 	if x != nil {
 		return x.VolumeWait
@@ -3236,7 +3323,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3335,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3348,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Group) GetId() string {
@@ -3406,7 +3493,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3418,7 +3505,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3431,7 +3518,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -3599,7 +3686,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3698,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3711,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -3704,7 +3791,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3716,7 +3803,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3729,7 +3816,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Run) GetJob() string {
@@ -4114,7 +4201,7 @@ type CopyPause struct {
 
 func (x *CopyPause) Reset() {
 	*x = CopyPause{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4213,7 @@ func (x *CopyPause) String() string {
 func (*CopyPause) ProtoMessage() {}
 
 func (x *CopyPause) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4226,7 @@ func (x *CopyPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPause.ProtoReflect.Descriptor instead.
 func (*CopyPause) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CopyPause) GetTotal() int64 {
@@ -4169,7 +4256,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4268,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4281,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -4237,7 +4324,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4336,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4349,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -4293,7 +4380,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +4392,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +4405,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -4377,7 +4464,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4389,7 +4476,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4402,7 +4489,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -4493,7 +4580,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4505,7 +4592,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4518,7 +4605,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -4561,7 +4648,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4573,7 +4660,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4586,7 +4673,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Parent) GetJob() string {
@@ -4682,7 +4769,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4781,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4794,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -4813,7 +4900,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4825,7 +4912,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4838,7 +4925,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -4876,7 +4963,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4888,7 +4975,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4901,7 +4988,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Estimate) GetJob() string {
@@ -5049,7 +5136,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5148,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5161,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Task) GetId() string {
@@ -5776,7 +5863,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5788,7 +5875,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5801,7 +5888,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -5842,7 +5929,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5854,7 +5941,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +5954,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -5889,7 +5976,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +5988,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +6001,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -5958,7 +6045,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5970,7 +6057,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5983,7 +6070,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -6044,7 +6131,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6056,7 +6143,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6069,7 +6156,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Event) GetType() string {
@@ -6263,7 +6350,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6275,7 +6362,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6288,7 +6375,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Audit) GetOperation() string {
@@ -6352,13 +6439,14 @@ type TaskWaits struct {
 	KillGrace           *int64     `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"`                 // ms that a user has left it to exit, in place of stop.drain and stop.grace
 	OptionalDrain       int64      `protobuf:"varint,4,opt,name=optional_drain,proto3" json:"optional_drain,omitempty"`               // ms after stop_at that its KILL waits, unless somebody needs it to end; see api.Spec.Drains
 	Secrets             string     `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // see api.Report.SecretsProblem
+	ProvenAt            int64      `protobuf:"varint,230,opt,name=proven_at,proto3" json:"proven_at,omitempty"`                       // when Task.proven was last set
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[42]
+	mi := &file_scheduler_record_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6370,7 +6458,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[42]
+	mi := &file_scheduler_record_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6383,7 +6471,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{42}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TaskWaits) GetWasServing() bool {
@@ -6442,6 +6530,13 @@ func (x *TaskWaits) GetSecrets() string {
 	return ""
 }
 
+func (x *TaskWaits) GetProvenAt() int64 {
+	if x != nil {
+		return x.ProvenAt
+	}
+	return 0
+}
+
 // Probation counts the crashes of a task's sidecars that a deploy holds against it.
 type Probation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6453,7 +6548,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[43]
+	mi := &file_scheduler_record_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6465,7 +6560,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[43]
+	mi := &file_scheduler_record_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6478,7 +6573,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{43}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -6514,7 +6609,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xc5\x04\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xed\x04\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -6524,14 +6619,19 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"created_at\x127\n" +
 	"\brestores\x18\x05 \x03(\v2\x1b.perigee.record.v1.RestoredR\brestores\x12\x1c\n" +
 	"\tunsettled\x18\x06 \x01(\bR\tunsettled\x12\x16\n" +
-	"\x06secret\x18\a \x01(\fR\x06secret\x12$\n" +
-	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12.\n" +
+	"\x06secret\x18\a \x01(\fR\x06secret\x12.\n" +
 	"\x05trust\x18\t \x01(\v2\x18.perigee.record.v1.TrustR\x05trust\x12\x1c\n" +
 	"\tattention\x18n \x03(\tR\tattention\x121\n" +
 	"\x06outage\x18d \x01(\v2\x19.perigee.record.v1.OutageR\x06outage\x12B\n" +
 	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\x12%\n" +
 	"\rfirst_version\x18\xbe\x01 \x01(\tR\rfirst_version\x12'\n" +
-	"\x0erecord_version\x18\xc8\x01 \x01(\rR\x0erecord_version\"\xa0\x01\n" +
+	"\x0erecord_version\x18\xc8\x01 \x01(\rR\x0erecord_version\x12F\n" +
+	"\rabsent_agents\x18\xe6\x01 \x03(\v2\x1f.perigee.record.v1.AbsentAgentsR\rabsent_agentsJ\x04\b\b\x10\t\"v\n" +
+	"\fAbsentAgents\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1a\n" +
+	"\bsuffixes\x18\x02 \x03(\tR\bsuffixes\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x03R\x05since\x12\x1c\n" +
+	"\trecovered\x18\x04 \x01(\bR\trecovered\"\xa0\x01\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\"\n" +
 	"\flast_loss_at\x18\x02 \x01(\x03R\flast_loss_at\x12\x16\n" +
@@ -6547,7 +6647,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xfd\x0f\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xa8\x10\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -6582,7 +6682,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aresults\x18F \x01(\v2\x1a.perigee.record.v1.ResultsR\aresults\x12\x16\n" +
 	"\x06vacant\x18G \x03(\rR\x06vacant\x12\x1c\n" +
 	"\tuncovered\x18H \x01(\tR\tuncovered\x12\x1c\n" +
-	"\tstop_wait\x18I \x01(\tR\tstop_wait\x12\x1c\n" +
+	"\tstop_wait\x18I \x01(\tR\tstop_wait\x12)\n" +
+	"\x0fstop_wait_since\x18\xe6\x01 \x01(\x03R\x0fstop_wait_since\x12\x1c\n" +
 	"\tmisplaced\x18J \x01(\tR\tmisplaced\x12\x16\n" +
 	"\x06volume\x18Z \x01(\tR\x06volume\x12\x18\n" +
 	"\aone_off\x18[ \x01(\tR\aone_off\x12\x1c\n" +
@@ -6730,7 +6831,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xfb\x10\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x96\x11\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -6776,7 +6877,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"from_pause\x18  \x01(\bR\n" +
 	"from_pause\x12$\n" +
 	"\rawaits_resume\x18! \x01(\bR\rawaits_resume\x12A\n" +
-	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12 \n" +
+	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12\x19\n" +
+	"\aexcused\x18\xe6\x01 \x03(\rR\aexcused\x12 \n" +
 	"\vvolume_wait\x18# \x01(\tR\vvolume_wait\x12-\n" +
 	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x12D\n" +
 	"\fscale_before\x182 \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x12\x14\n" +
@@ -7193,7 +7295,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\xd9\x02\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xf8\x02\n" +
 	"\tTaskWaits\x12 \n" +
 	"\vwas_serving\x18d \x01(\bR\vwas_serving\x122\n" +
 	"\x14unconfirmed_endpoint\x18e \x01(\bR\x14unconfirmed_endpoint\x12$\n" +
@@ -7206,7 +7308,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"kill_grace\x18\x03 \x01(\x03H\x00R\n" +
 	"kill_grace\x88\x01\x01\x12&\n" +
 	"\x0eoptional_drain\x18\x04 \x01(\x03R\x0eoptional_drain\x12\x18\n" +
-	"\asecrets\x18x \x01(\tR\asecretsB\r\n" +
+	"\asecrets\x18x \x01(\tR\asecrets\x12\x1d\n" +
+	"\tproven_at\x18\xe6\x01 \x01(\x03R\tproven_atB\r\n" +
 	"\v_kill_grace\"\xa2\x01\n" +
 	"\tProbation\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12C\n" +
@@ -7305,7 +7408,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -7320,147 +7423,149 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Entry)(nil),           // 10: perigee.record.v1.Entry
 	(*Put)(nil),             // 11: perigee.record.v1.Put
 	(*Cluster)(nil),         // 12: perigee.record.v1.Cluster
-	(*Outage)(nil),          // 13: perigee.record.v1.Outage
-	(*Leader)(nil),          // 14: perigee.record.v1.Leader
-	(*Job)(nil),             // 15: perigee.record.v1.Job
-	(*SourceCheck)(nil),     // 16: perigee.record.v1.SourceCheck
-	(*Intent)(nil),          // 17: perigee.record.v1.Intent
-	(*RemovedJob)(nil),      // 18: perigee.record.v1.RemovedJob
-	(*RejectedSecret)(nil),  // 19: perigee.record.v1.RejectedSecret
-	(*InstanceNumbers)(nil), // 20: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 21: perigee.record.v1.Scaling
-	(*Stopwatch)(nil),       // 22: perigee.record.v1.Stopwatch
-	(*ScaleSnapshot)(nil),   // 23: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 24: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 25: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 26: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 27: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 28: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 29: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 30: perigee.record.v1.Rollout
-	(*Group)(nil),           // 31: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 32: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 33: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 34: perigee.record.v1.Run
-	(*CopyPause)(nil),       // 35: perigee.record.v1.CopyPause
-	(*RunResources)(nil),    // 36: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 37: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 38: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 39: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 40: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 41: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 42: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 43: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 44: perigee.record.v1.Estimate
-	(*Task)(nil),            // 45: perigee.record.v1.Task
-	(*Retry)(nil),           // 46: perigee.record.v1.Retry
-	(*Timeline)(nil),        // 47: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 48: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 49: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 50: perigee.record.v1.Event
-	(*Audit)(nil),           // 51: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 52: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 53: perigee.record.v1.Probation
-	nil,                     // 54: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 55: perigee.record.v1.Job.RejectedSecretsEntry
-	nil,                     // 56: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 57: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 58: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 59: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 60: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 61: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 62: perigee.record.v1.Group.LinksEntry
-	nil,                     // 63: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 64: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 65: perigee.record.v1.Run.EnvEntry
-	nil,                     // 66: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 67: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 68: perigee.record.v1.Restored
-	(*Trust)(nil),           // 69: perigee.record.v1.Trust
-	(*Results)(nil),         // 70: perigee.record.v1.Results
-	(*DeployFailure)(nil),   // 71: perigee.record.v1.DeployFailure
-	(ArtifactMethod)(0),     // 72: perigee.record.v1.ArtifactMethod
-	(*Diagnosis)(nil),       // 73: perigee.record.v1.Diagnosis
+	(*AbsentAgents)(nil),    // 13: perigee.record.v1.AbsentAgents
+	(*Outage)(nil),          // 14: perigee.record.v1.Outage
+	(*Leader)(nil),          // 15: perigee.record.v1.Leader
+	(*Job)(nil),             // 16: perigee.record.v1.Job
+	(*SourceCheck)(nil),     // 17: perigee.record.v1.SourceCheck
+	(*Intent)(nil),          // 18: perigee.record.v1.Intent
+	(*RemovedJob)(nil),      // 19: perigee.record.v1.RemovedJob
+	(*RejectedSecret)(nil),  // 20: perigee.record.v1.RejectedSecret
+	(*InstanceNumbers)(nil), // 21: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 22: perigee.record.v1.Scaling
+	(*Stopwatch)(nil),       // 23: perigee.record.v1.Stopwatch
+	(*ScaleSnapshot)(nil),   // 24: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 25: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 26: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 27: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 28: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 29: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 30: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 31: perigee.record.v1.Rollout
+	(*Group)(nil),           // 32: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 33: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 34: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 35: perigee.record.v1.Run
+	(*CopyPause)(nil),       // 36: perigee.record.v1.CopyPause
+	(*RunResources)(nil),    // 37: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 38: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 39: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 40: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 41: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 42: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 43: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 44: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 45: perigee.record.v1.Estimate
+	(*Task)(nil),            // 46: perigee.record.v1.Task
+	(*Retry)(nil),           // 47: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 48: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 49: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 50: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 51: perigee.record.v1.Event
+	(*Audit)(nil),           // 52: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 53: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 54: perigee.record.v1.Probation
+	nil,                     // 55: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 56: perigee.record.v1.Job.RejectedSecretsEntry
+	nil,                     // 57: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 58: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 59: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 60: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 61: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 62: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 63: perigee.record.v1.Group.LinksEntry
+	nil,                     // 64: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 65: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 66: perigee.record.v1.Run.EnvEntry
+	nil,                     // 67: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 68: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 69: perigee.record.v1.Restored
+	(*Trust)(nil),           // 70: perigee.record.v1.Trust
+	(*Results)(nil),         // 71: perigee.record.v1.Results
+	(*DeployFailure)(nil),   // 72: perigee.record.v1.DeployFailure
+	(ArtifactMethod)(0),     // 73: perigee.record.v1.ArtifactMethod
+	(*Diagnosis)(nil),       // 74: perigee.record.v1.Diagnosis
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	11, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	68, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	69, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
-	13, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
-	18, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
-	27, // 6: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	26, // 7: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	25, // 8: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	70, // 9: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	24, // 10: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	21, // 11: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	54, // 12: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	17, // 13: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
-	55, // 14: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
-	16, // 15: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
-	2,  // 16: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	22, // 17: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	27, // 18: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 19: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 20: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 21: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 22: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	56, // 23: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	57, // 24: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	58, // 25: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	29, // 26: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	71, // 27: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
-	5,  // 28: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 29: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	59, // 30: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	60, // 31: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 32: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	61, // 33: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	23, // 34: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	22, // 35: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 36: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	32, // 37: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	62, // 38: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	63, // 39: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	23, // 40: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 41: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	64, // 42: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	65, // 43: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	36, // 44: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	41, // 45: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	42, // 46: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	37, // 47: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	35, // 48: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
-	38, // 49: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 50: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	39, // 51: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	40, // 52: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 53: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	43, // 54: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 55: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 56: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	66, // 57: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	52, // 58: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	48, // 59: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 60: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	72, // 61: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	46, // 62: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	48, // 63: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 64: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	51, // 65: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	36, // 66: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	73, // 67: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
-	53, // 68: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	67, // 69: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	20, // 70: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	19, // 71: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	33, // 72: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	73, // [73:73] is the sub-list for method output_type
-	73, // [73:73] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	69, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	70, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	14, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
+	19, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
+	13, // 6: perigee.record.v1.Cluster.absent_agents:type_name -> perigee.record.v1.AbsentAgents
+	28, // 7: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	27, // 8: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	26, // 9: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	71, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	25, // 11: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	22, // 12: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	55, // 13: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	18, // 14: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
+	56, // 15: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	17, // 16: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
+	2,  // 17: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	23, // 18: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	28, // 19: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 20: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 21: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 22: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 23: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	57, // 24: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	58, // 25: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	59, // 26: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	30, // 27: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	72, // 28: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
+	5,  // 29: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 30: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	60, // 31: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	61, // 32: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 33: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	62, // 34: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	24, // 35: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	23, // 36: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 37: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	33, // 38: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	63, // 39: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	64, // 40: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	24, // 41: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 42: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	65, // 43: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	66, // 44: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	37, // 45: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	42, // 46: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	43, // 47: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	38, // 48: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	36, // 49: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
+	39, // 50: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 51: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	40, // 52: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	41, // 53: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 54: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	44, // 55: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 56: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	8,  // 57: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	67, // 58: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	53, // 59: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	49, // 60: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 61: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	73, // 62: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	47, // 63: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	49, // 64: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 65: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	52, // 66: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	37, // 67: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	74, // 68: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
+	54, // 69: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	68, // 70: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	21, // 71: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	20, // 72: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	34, // 73: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	74, // [74:74] is the sub-list for method output_type
+	74, // [74:74] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -7472,19 +7577,19 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_diagnosis_proto_init()
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
-	file_scheduler_record_record_proto_msgTypes[5].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[20].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[26].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[35].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[42].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[14].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[21].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[27].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[36].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[43].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,6 +10,10 @@ import (
 // restartPeriod is how long after its launch a task is still judged by the failure of the one before it, in ms.
 const restartPeriod = 60_000
 
+// CheckServerSet is the next step if tasks are not announced.
+const CheckServerSet = "Check that ZooKeeper is available, that Perigee may write to the ServerSet's path, " +
+	"and that no other team's jobs are announced there."
+
 // Instance is an instance of a service that does not serve, or a run that does not end.
 type Instance struct {
 	// Live is its live task, and Ended the one that ended last. Both may be nil.
@@ -31,6 +35,9 @@ func (i Instance) Diagnose(now int64) api.Diagnosis {
 	case t.StopAt != 0:
 		return api.Diagnosis{Cause: Detailed("A task is still stopping", t.GetStopReason()),
 			NextStep: "Wait for it, or cut its grace period short.", Command: killPrefix + t.Id + " --grace 0s"}
+	case t.Proven:
+		return api.Diagnosis{Cause: "The task is healthy, but its ServerSet or its load balancer does not have it yet.",
+			NextStep: "Check the system that the job waits for.", Command: "perigee explain " + t.Job}
 	case t.QuickFailures > 0 && now-t.LaunchedAt < restartPeriod && lastFailure.Cause != "":
 		return lastFailure
 	}

@@ -253,7 +253,6 @@ func (p *Placer) sortedAgents() []*agent {
 // also if its first offer came before the list.
 func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	p.EligibilityChanged = true
-	p.hasAbsent = false
 	p.ExpireStrays()
 	for _, a := range p.agents {
 		a.listed = false
@@ -280,7 +279,7 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	}
 	for _, a := range slices.Clone(p.all) { // forgetUnused reorders it, and its order breaks ties
 		a.registered = a.listed || a.registered && len(a.offers) > 0 // the list may be older than the offer
-		p.hasAbsent = p.hasAbsent || a.tasks > 0 && !p.IsConnected(a.id)
+		a.active = a.active && a.registered
 		if !a.listed {
 			p.forgetUnused(a)
 		}
@@ -288,11 +287,15 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	return joined
 }
 
-// HasAbsentAgents reports whether, in the master's last list, some agent with tasks was disconnected or missing.
-func (p *Placer) HasAbsentAgents() bool { return p.hasAbsent }
-
-// IsAbsent reports whether that is still so for an agent with tasks.
-func (p *Placer) IsAbsent(agent string) bool { return p.hasAbsent && !p.IsConnected(agent) }
+// AbsentAgents yields the IDs of the agents that are disconnected or missing, and have tasks that are not unreachable.
+func (p *Placer) AbsentAgents(yield func(id string) bool) {
+	seemsAlive := func(r resident) bool { return r.task.Record().State != record.TaskState_TASK_STATE_UNREACHABLE }
+	for _, a := range p.all {
+		if !p.IsConnected(a.id) && slices.ContainsFunc(a.residents, seemsAlive) && !yield(a.id) {
+			return
+		}
+	}
+}
 
 // Size returns how many agents there are.
 func (p *Placer) Size() int { return len(p.agents) }

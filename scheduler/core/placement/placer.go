@@ -59,7 +59,6 @@ type Placer struct {
 	kept             map[string][]*keptPlace        // by agent
 	checksStop       bool                           // during CheckStop
 	recordedHolds    []Task                         // see resumeHolds
-	hasAbsent        bool                           // see HasAbsentAgents
 	missing          []missingAgent                 // the oldest first
 	retired          map[string]bool                // by host name
 	portClaims       map[string][]portClaim         // by host name

@@ -1,5 +1,3 @@
-// Package service describes a service from its records. Core, the API and the routers only format the description, so
-// they agree with each other, and standbys agree with the leader.
 package service
 
 import "github.com/perigee-sched/perigee/scheduler/record"

@@ -7,6 +7,7 @@ package steps
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -176,6 +177,12 @@ func (p *Policy) RollbackBatch(rec *record.Rollout, n int) int {
 // it, or was skipped because of its agent.
 func (p *Policy) IsOutOfRetries(rec *record.Rollout, instance uint32) bool {
 	return int(rec.Failures[instance]) > *p.Retries || rec.Skipped[instance]
+}
+
+// IsExcused reports whether the current step of a deploy does not wait for an instance to be ready.
+func (p *Policy) IsExcused(rec *record.Rollout, instance uint32) bool {
+	_, isListed := slices.BinarySearch(rec.Excused, instance)
+	return isListed || p.IsOutOfRetries(rec, instance)
 }
 
 // FailsAt returns when the deploy fails unless it makes progress, in Unix ms, 0 if it has no deadline.

@@ -40,7 +40,7 @@ func (d *Directory) currentTasks(v *engine.View, job string) map[uint32]*record.
 	e.tasks = map[uint32]*record.Task{}
 	v.JobTasks(job, "", func(t *record.Task) bool {
 		best := e.tasks[t.Instance]
-		if t.Run == "" && !t.State.Terminal() && (best == nil || rank(r, t) > rank(r, best)) {
+		if t.Run == "" && !t.State.Terminal() && (best == nil || rank(v, r, t) > rank(v, r, best)) {
 			e.tasks[t.Instance] = t
 		}
 		return true
@@ -49,11 +49,11 @@ func (d *Directory) currentTasks(v *engine.View, job string) map[uint32]*record.
 }
 
 // rank orders the tasks of one instance. Its name stays with a task that serves until the replacement takes over.
-func rank(r *record.Job, t *record.Task) int {
+func rank(v *engine.View, r *record.Job, t *record.Task) int {
 	switch {
 	case t.State == record.TaskState_TASK_STATE_PENDING:
 		return 0
-	case engine.IsEndpoint(r, t):
+	case v.Route(r, t).IsEndpoint:
 		return 4
 	case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
 		return 1

@@ -79,7 +79,7 @@ func (d *Directory) buildListing(v *engine.View, r *record.Job) *Listing {
 		if i < 0 {
 			i, versions = len(versions), append(versions, Version{Deploy: routing, Spec: &parsed.Spec})
 		}
-		versions[i].Instances = append(versions[i].Instances, instanceOf(r, t, parsed))
+		versions[i].Instances = append(versions[i].Instances, instanceOf(t, v.Route(r, t), parsed))
 		return true
 	})
 	for _, version := range versions {
@@ -89,13 +89,13 @@ func (d *Directory) buildListing(v *engine.View, r *record.Job) *Listing {
 	return newListing(r.Key, versions)
 }
 
-func instanceOf(r *record.Job, t *record.Task, spec *ParsedSpec) discovery.Instance {
+func instanceOf(t *record.Task, route service.Route, spec *ParsedSpec) discovery.Instance {
 	i := discovery.Instance{Instance: int(t.Instance), Task: t.Id, Deploy: t.Deploy, Host: t.Host,
 		Unconfirmed: t.IsUnconfirmedEndpoint()}
 	if len(t.Ports) > 0 {
 		i.Ports = spec.NamedPorts(t.Ports)
 	}
-	if engine.IsEndpoint(r, t) {
+	if route.IsEndpoint {
 		i.ReadyAt = time.UnixMilli(t.ReadyAt).UTC()
 	}
 	return i

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/discovery/serverset"
 	"github.com/perigee-sched/perigee/scheduler/discovery/serverset/reader"
-	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
@@ -99,7 +99,7 @@ func (c *cluster) Reachable(r *record.Job) (all []*record.Task, _ bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range c.tasks[r.Key] {
-		if engine.IsServing(r, t) || t.Proven {
+		if service.RouteOf(r, nil, t).IsEndpoint || t.Proven {
 			all = append(all, t)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -19,8 +20,11 @@ import (
 // TaskCounts counts the live tasks of a job by their condition.
 type TaskCounts struct {
 	api.Counts
-	live   int
-	Proven map[uint32]int // by generation, which tasks of equivalent deploys share
+	live int
+	// Updated counts the instances that have a ready task of each version, whether or not it is withheld.
+	Updated map[uint32]int
+	// surplus counts the tasks that still serve, although the service no longer has their instances.
+	surplus int
 }
 
 // Facts are the values derived from a job's own records: the job, its deploys and its tasks, or the runs of a
@@ -49,6 +53,9 @@ type Facts struct {
 
 	// afterCrashes is the ready task that was the last to replace one in a crash loop, or nil.
 	afterCrashes *record.Task
+
+	// mayWait means that the job has a wait that needs attention if it lasts.
+	mayWait bool
 
 	shortage shortage // zero unless a service has fewer ready instances than it should
 
@@ -123,6 +130,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 			f.unsupportedExecutor = launchedFirst(f.unsupportedExecutor, t)
 		}
 		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
+		f.mayWait = f.mayWait || t.Replace || t.Proven
 		f.Pinned = f.Pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
 			f.unplaced = t
@@ -136,8 +144,8 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 		f.Kind, f.Schedule = p.Spec.Kind, p.Schedule
 		f.isBalanced = p.Spec.Balancer != nil
 	}
-	if f.Tasks.Ready < WantedInstances(r, f) {
-		f.shortage = shortageOf(v, r)
+	if f.Kind == api.KindService {
+		f.addInstances(v, service.Describe(v, r))
 	}
 	latest := v.Deploy(r.Key, r.LastDeploy)
 	if isInProgress(latest) {
@@ -162,16 +170,18 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	return f
 }
 
-// CurrentCounts returns the counts of a job's tasks, of which those on disconnected agents are not ready. No record
-// says which those are, so this is not cached.
-func (f *Facts) CurrentCounts(v *engine.View, r *record.Job) api.Counts {
-	c := f.Tasks.Counts
-	for id := range v.Observed.Disconnected[r.Key] {
-		if t := v.Task(id); t != nil && engine.IsServing(r, t) {
-			c.Ready--
+// addInstances adds the facts about the instances of a service.
+func (f *Facts) addInstances(v *engine.View, d *service.Description) {
+	f.mayWait = f.mayWait || d.Job.StopWait != ""
+	f.Tasks.Updated = d.CountReadyByVersion()
+	for _, in := range d.Instances() {
+		if in.Route.CountsAsReady() {
+			f.Tasks.Ready++
 		}
 	}
-	return c
+	if f.Tasks.Ready < WantedInstances(d.Job, f) {
+		f.shortage = shortageOf(d, v.AbsentAgents())
+	}
 }
 
 // countRuns counts the unfinished runs of a workflow, and returns the oldest blocked one, or nil.
@@ -192,47 +202,22 @@ func (f *Facts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 	return blocked
 }
 
-// Generations maps each deploy to its generation. Equivalent deploys, whose tasks need no replacement,
-// share one.
-type Generations struct {
-	v    *engine.View
-	job  string
-	seen map[uint32]uint32
-}
-
-// NewGenerations returns the generations of a job's deploys.
-func NewGenerations(v *engine.View, job string) Generations {
-	return Generations{v, job, map[uint32]uint32{}}
-}
-
-// Get returns the generation of a deploy.
-func (g Generations) Get(deploy uint32) uint32 {
-	gen, seen := g.seen[deploy]
-	if !seen {
-		gen = deploy
-		if d := g.v.Deploy(g.job, deploy); d != nil {
-			gen = d.TaskGeneration()
-		}
-		g.seen[deploy] = gen
-	}
-	return gen
-}
-
-// countTasks counts the live tasks of a job, and calls visit for each.
+// countTasks counts the live tasks of a job, and calls visit for each. It leaves the counts of instances zero.
 func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) TaskCounts {
-	c, gens := TaskCounts{Proven: map[uint32]int{}}, NewGenerations(v, r.Key)
+	var c TaskCounts
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
 		if t.State.Terminal() {
 			return true
 		}
 		c.live++
 		visit(t)
+		route := v.Route(r, t)
 		switch {
 		case t.State == record.TaskState_TASK_STATE_PENDING:
 			c.Pending++
 		case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
 			c.Unreachable++
-			if engine.IsEndpoint(r, t) {
+			if route.IsEndpoint {
 				c.UnconfirmedEndpoints++
 			}
 		case t.StopAt > 0 || t.State == record.TaskState_TASK_STATE_KILLING:
@@ -242,8 +227,11 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) TaskCou
 		default:
 			c.Starting++
 		}
-		if engine.IsServing(r, t) {
-			c.Ready++
+		if route.IsUnconfirmed() {
+			c.Unconfirmed++
+		}
+		if route.IsSurplus && route.CountsAsReady() {
+			c.surplus++
 		}
 		if t.IsUnhealthy() {
 			c.Unhealthy++
@@ -251,11 +239,8 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) TaskCou
 		if t.IsUnready() && !t.Healthy {
 			c.Unready++
 		}
-		if t.QuickFailures >= instance.CrashLoopFailures && !t.Ready && !t.IsUnready() {
+		if service.IsCrashLooping(t) {
 			c.Failing++
-		}
-		if engine.IsProven(t) {
-			c.Proven[gens.Get(t.Deploy)]++
 		}
 		return true
 	})

@@ -2,9 +2,10 @@ package attention
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
-	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -18,79 +19,52 @@ type shortage struct {
 	hasServed   bool         // one of them has been ready before
 	// missing has the tasks of the first ones.
 	missing []diagnose.Instance
+
+	// disconnected counts those that were ready when their agents lost contact. They are not in the fields above.
+	disconnected   int
+	disconnectedAt int64 // of the first, in Unix ms
 }
 
-// instanceTasks summarizes the tasks of one instance.
-type instanceTasks struct {
-	serves, wasReady bool
-	waiting          *record.Task // the one that has waited longest to serve
-	stopping         *record.Task
-	ended            *record.Task // the one that ended last
-	unreadyAt        int64        // when the last of them stopped serving
-}
-
-// unreadySince returns since when an instance of a job has not served.
-func (in instanceTasks) unreadySince(r *record.Job) int64 {
-	switch {
-	case in.waiting != nil:
-		return in.waiting.UnreadySince()
-	case in.stopping != nil:
-		return max(in.unreadyAt, in.stopping.UnreadySince())
-	}
-	return max(in.unreadyAt, r.CreatedAt, r.UpdatedAt) // a scale or resume may have just added it
-}
-
-// evidence returns the tasks that may show why the instance does not serve.
-func (in instanceTasks) evidence() diagnose.Instance {
-	i := diagnose.Instance{Live: cmp.Or(in.waiting, in.stopping)}
-	if i.Live == nil || i.Live.Deploy == in.ended.GetDeploy() { // another version's failure explains nothing
-		i.Ended = in.ended
-	}
-	return i
-}
-
-func shortageOf(v *engine.View, r *record.Job) (out shortage) {
-	instances := make(map[uint32]instanceTasks, r.Instances)
-	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		in := instances[t.Instance]
-		in.wasReady = in.wasReady || t.ReadyAt != 0
-		in.unreadyAt = max(in.unreadyAt, t.UnreadyAt)
+func shortageOf(d *service.Description, absent service.AbsentAgents) (out shortage) {
+	for _, in := range d.Instances() {
 		switch {
-		case engine.IsServing(r, t):
-			in.serves = true
-		case t.State.Terminal():
-			hasCrashed := t.ReadyAt != 0 && t.StopAt == 0
-			out.hasServed = out.hasServed || hasCrashed
-			if t.EndedAt >= in.ended.GetEndedAt() {
-				in.ended = t
-			}
-		case t.StopAt != 0:
-			in.stopping = t
-		case in.waiting == nil || t.UnreadySince() < in.waiting.UnreadySince():
-			in.waiting = t
+		case in.Route.CountsAsReady():
+		case in.Blocker() == service.AgentAbsent:
+			since := absent[in.Task.Agent].Since
+			out.disconnected++
+			out.disconnectedAt = min(cmp.Or(out.disconnectedAt, since), since)
+		default:
+			out.add(in, in.UnreadySince(d.Job))
 		}
-		instances[t.Instance] = in
-		return true
-	})
-	for position := range int(r.Instances) {
-		number := r.InstanceAt(position)
-		in := instances[number]
-		if in.serves {
-			continue
-		}
-		if len(out.missing) < diagnose.MaxEvidence {
-			out.missing = append(out.missing, in.evidence())
-		}
-		since := in.unreadySince(r)
-		if out.first == 0 || since < out.first {
-			out.first, out.instance = since, number
-			out.task = cmp.Or(in.waiting, in.stopping)
-		}
-		if in.wasReady {
-			out.last = max(out.last, since)
-		}
-		out.hasServed = out.hasServed || in.waiting.GetReadyAt() != 0
+		out.hasServed = out.hasServed || slices.ContainsFunc(in.Tasks, hasCrashedAfterServing)
 	}
 	out.last = cmp.Or(out.last, out.first)
 	return out
+}
+
+func hasCrashedAfterServing(t *record.Task) bool {
+	return t.State.Terminal() && t.ReadyAt != 0 && t.StopAt == 0
+}
+
+// add adds an instance that has not served since a time.
+func (s *shortage) add(in service.Instance, since int64) {
+	if len(s.missing) < diagnose.MaxEvidence {
+		s.missing = append(s.missing, evidenceOf(in, in.Task))
+	}
+	if s.first == 0 || since < s.first {
+		s.first, s.instance, s.task = since, in.Number, in.Task
+	}
+	if slices.ContainsFunc(in.Tasks, func(t *record.Task) bool { return t.ReadyAt != 0 }) {
+		s.last = max(s.last, since)
+	}
+	s.hasServed = s.hasServed || in.Task.GetReadyAt() != 0 && in.Task.StopAt == 0
+}
+
+// evidenceOf returns the tasks that may show why a live task of an instance, which may be nil, does not serve.
+func evidenceOf(in service.Instance, live *record.Task) diagnose.Instance {
+	ended := in.LastEnded(func(*record.Task) bool { return true })
+	if live != nil && live.Deploy != ended.GetDeploy() { // another version's failure explains nothing
+		ended = nil
+	}
+	return diagnose.Instance{Live: live, Ended: ended}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -23,11 +22,11 @@ func impactRank(l api.ImpactLevel) int { return slices.Index(impactLevels, l) }
 
 // JobImpact returns the impact of a job's most severe problem. problems must not be empty. The caller sets
 // its field Production.
-func JobImpact(v *engine.View, r *record.Job, f *Facts, problems []api.Attention) api.Impact {
+func JobImpact(r *record.Job, f *Facts, problems []api.Attention) api.Impact {
 	out := api.Impact{Kind: f.Kind, More: len(problems) - 1}
 	out.Wanted = WantedInstances(r, f)
 	if out.Wanted > 0 {
-		out.Ready = f.CurrentCounts(v, r).Ready
+		out.Ready = f.Tasks.Ready
 	}
 	for i, a := range problems {
 		if level := levelOf(a, &out, f); i == 0 || impactRank(level) < impactRank(out.Level) {
@@ -54,7 +53,7 @@ func levelOf(a api.Attention, job *api.Impact, f *Facts) api.ImpactLevel {
 	isFailedDeploy := a.Reason == api.AttentionDeployFailed &&
 		f.Latest.GetState() != record.DeployState_DEPLOY_STATE_ROLLED_BACK
 	if job.Ready < job.Wanted && (explainsShortage(a) || isFailedDeploy) {
-		if job.Ready == 0 {
+		if job.Ready+f.Tasks.surplus == 0 {
 			return api.ImpactDown
 		}
 		return api.ImpactDegraded

@@ -28,7 +28,8 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		all = append(all, coverageProblems(v, r, f.unplaced)...)
 		all = append(all, dependencyProblems(v, r, f, now)...)
 		all = append(all, shortageProblems(v, r, f, all, now)...)
-		all = append(all, disconnectionProblems(v, r, f, all, now)...)
+		all = append(all, disconnectionProblems(r, f, all, now)...)
+		all = append(all, s.waitProblems(v, r, f, all, now)...)
 		if f.Active > 0 {
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}

@@ -10,9 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// maxCredentialWait is how long after its launch a task may wait for secrets without needing attention.
-const maxCredentialWait = 2 * time.Minute
-
 // credentialFacts has a job's oldest live task in each condition, or nil. Whether that is a problem also depends on the
 // time, which changes without the job.
 type credentialFacts struct {
@@ -71,7 +68,7 @@ func (f *credentialFacts) problems(now time.Time) []api.Attention {
 			replacementAdvice(t),
 			diagnoseLostAPI(t))
 	}
-	if t := f.waiting; t != nil && now.Sub(millis(t.LaunchedAt)) >= maxCredentialWait {
+	if t := f.waiting; t != nil && now.Sub(millis(t.LaunchedAt)) >= waitGrace {
 		return credentialProblem(t, t.Message,
 			diagnose.Because(diagnose.OfCredentialWait(t), "The task does not start."))
 	}

@@ -33,7 +33,7 @@ func shortageProblems(
 	if ready >= wanted || f.shortage.first == 0 || slices.ContainsFunc(known, explainsShortage) {
 		return nil
 	}
-	hasLostAll := ready == 0 && f.shortage.hasServed
+	hasLostAll := ready+f.Tasks.surplus+f.shortage.disconnected == 0 && f.shortage.hasServed
 	isRecent := now.Sub(millis(f.shortage.first)) < shortageGrace && !hasLostAll
 	isFirstStart := r.Stable == 0 && f.Deploying != nil && f.Tasks.Pending == 0
 	awaitsOwnAgent := t.GetPin() != "" && t.Agent == "" && ready > 0 // coverageProblems allows more time for that
@@ -100,28 +100,25 @@ func (s shortage) describe(v *engine.View, r *record.Job) string {
 	if t == nil {
 		return fmt.Sprintf("instance %d has no task", s.instance)
 	}
-	detail := cmp.Or(t.ReadyWait(), t.Message)
-	if pending := v.Observed.Pending[r.Key]; t.Agent == "" && len(pending) > 0 {
-		detail = pending[0].Summary
-	}
-	if t.StopAt != 0 {
-		detail = fmt.Sprintf("%s; `perigee kill %s --grace 0s` cuts that short", t.GetStopReason(), t.Id)
-	}
-	return Message(fmt.Sprintf("instance %d is %s", s.instance, InstanceStatus(v, r, t)), detail)
+	return Message(fmt.Sprintf("instance %d is %s", s.instance, InstanceStatus(v, r, t)), describeWait(v, t))
 }
 
-// disconnectionProblems reports a shortage that no record shows: Mesos takes minutes to declare an agent unreachable.
-func disconnectionProblems(
-	v *engine.View, r *record.Job, f *Facts, known []api.Attention, now time.Time,
-) []api.Attention {
-	since := v.Observed.DisconnectedAt[r.Key]
-	isLasting := since != 0 && now.Sub(millis(since)) >= shortageGrace
-	if !isLasting || slices.ContainsFunc(known, explainsShortage) {
-		return nil
+// describeWait says what a live task that does not serve is waiting for, or "" if that is unknown.
+func describeWait(v *engine.View, t *record.Task) string {
+	if t.StopAt != 0 {
+		return fmt.Sprintf("%s; `perigee kill %s --grace 0s` cuts that short", t.GetStopReason(), t.Id)
 	}
-	ready := f.CurrentCounts(v, r).Ready
-	disconnected := f.Tasks.Ready - ready
-	if disconnected == 0 || ready >= WantedInstances(r, f) {
+	if pending := v.Observed.Pending[t.Job]; t.Agent == "" && len(pending) > 0 {
+		return pending[0].Summary
+	}
+	return cmp.Or(t.ReadyWait(), t.Message)
+}
+
+// disconnectionProblems reports the instances on disconnected agents. Mesos takes minutes to declare them unreachable.
+func disconnectionProblems(r *record.Job, f *Facts, known []api.Attention, now time.Time) []api.Attention {
+	ready, disconnected, since := f.Tasks.Ready, f.shortage.disconnected, f.shortage.disconnectedAt
+	isLasting := disconnected > 0 && now.Sub(millis(since)) >= shortageGrace
+	if !isLasting || slices.ContainsFunc(known, explainsShortage) {
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionInstancesMissing, At: record.OptionalTime(since),

@@ -5,38 +5,39 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // InstanceStatus returns the condition of a service's live task in one word, or "" for any other task.
 func InstanceStatus(v *engine.View, r *record.Job, t *record.Task) string {
-	switch {
-	case t.Run != "" || t.State.Terminal():
+	if t.Run != "" || t.State.Terminal() {
 		return ""
-	case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
-		return "unreachable"
-	case t.StopAt != 0 || t.State == record.TaskState_TASK_STATE_KILLING:
-		return "stopping"
-	case engine.IsServing(r, t) && (t.CheckFailure() != "" || sidecarFailure(t) != ""):
-		return "degraded"
-	case engine.IsServing(r, t):
-		return "ready"
-	case engine.IsProven(t): // a blue-green deploy keeps it out of the endpoints
-		return "standby"
-	case t.IsUnhealthy():
-		return "failing"
-	case t.IsUnready():
-		return "unready"
-	case t.QuickFailures >= instance.CrashLoopFailures || failsToBecomeReady(v, t):
-		return "failing"
-	case t.State != record.TaskState_TASK_STATE_PENDING:
-		return "starting"
-	case t.QuickFailures > 0:
-		return "restarting"
 	}
-	return "pending"
+	status := statusByBlocker[service.BlockerOf(t, v.Route(r, t))]
+	switch {
+	case status == "ready" && (t.CheckFailure() != "" || sidecarFailure(t) != ""):
+		return "degraded"
+	case status == "starting" && failsToBecomeReady(v, t):
+		return "failing"
+	}
+	return status
+}
+
+var statusByBlocker = map[service.Blocker]string{
+	service.None:             "ready",
+	service.AgentAbsent:      "ready",
+	service.AgentUnreachable: "unreachable",
+	service.Stopping:         "stopping",
+	service.Standby:          "standby",
+	service.HealthCheck:      "failing",
+	service.CrashLoop:        "failing",
+	service.ReadinessCheck:   "unready",
+	service.Routers:          "starting",
+	service.Startup:          "starting",
+	service.Backoff:          "restarting",
+	service.Placement:        "pending",
 }
 
 // JobStatus refines a job's state with its failures and results.
@@ -60,9 +61,9 @@ func JobStatus(r *record.Job, f *Facts) string {
 }
 
 // JobHealth returns the condition of a job that has these problems, which OfJob has found.
-func JobHealth(v *engine.View, r *record.Job, f *Facts, problems []api.Attention) api.JobHealth {
+func JobHealth(r *record.Job, f *Facts, problems []api.Attention) api.JobHealth {
 	if len(problems) > 0 {
-		return JobImpact(v, r, f, problems).Health()
+		return JobImpact(r, f, problems).Health()
 	}
 	switch status := JobStatus(r, f); status {
 	case "failing", "failed", "missed": // too recent to need attention

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/engine"
+	routing "github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -42,7 +42,7 @@ func (w *world) observe(writes []core.Write) {
 		}
 	}
 	for _, t := range w.tasks {
-		t.serves = engine.IsServing(w.job, t.Task)
+		t.serves = w.routeOf(t).IsReadyEndpoint()
 	}
 	w.traceTasks(writes)
 	w.checkStep(previous)
@@ -51,6 +51,9 @@ func (w *world) observe(writes []core.Write) {
 	}
 	w.remember()
 }
+
+// routeOf returns what routers are told about a task. They keep it whether or not its agent is connected.
+func (w *world) routeOf(t *task) routing.Route { return routing.RouteOf(w.job, nil, t.Task) }
 
 func (w *world) observeJob(j *record.Job) {
 	for i := w.job.GetInstances(); i < j.Instances; i++ {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -100,13 +99,13 @@ func cutOffMaster(w *world, _ *task) {
 
 // isStillOwed reports whether nothing but the outage could have taken a task out of the endpoints.
 func (w *world) isStillOwed(t *task) bool {
-	return !t.isStopping() && w.wants(t.Instance) && !w.job.IsWithheld(t.Task) &&
+	return !t.isStopping() && w.wants(t.Instance) && !w.routeOf(t).IsWithheld &&
 		(!t.process.hasEnded || t.process.isStopping)
 }
 
 func (w *world) checkEndpointsStay(tasks []*task) {
 	for _, t := range tasks {
-		if w.isStillOwed(t) && !engine.IsEndpoint(w.job, t.Task) {
+		if w.isStillOwed(t) && !w.routeOf(t).IsEndpoint {
 			w.fail(violation{partitionGuarantee, "an endpoint is dropped while the master is cut off"})
 		}
 	}

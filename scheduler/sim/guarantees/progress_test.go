@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
 const (
@@ -208,7 +207,7 @@ func (w *world) wrongUpstreams() *violation {
 		return nil
 	}
 	tasks := slices.Concat(w.tasks, w.presumedLost)
-	isEndpoint := func(t *task) bool { return engine.IsEndpoint(w.job, t.Task) }
+	isEndpoint := func(t *task) bool { return w.routeOf(t).IsEndpoint }
 	isMissing := func(t *task) bool { return isEndpoint(t) && !w.upstreams[t.Id] }
 	if slices.ContainsFunc(tasks, isMissing) {
 		return &violation{1, "the load balancer lacks an endpoint"}
