@@ -239,6 +239,7 @@ type DeployGroupEntry struct {
 	Rollback uint32      `json:"rollback,omitempty"` // number of the deploy that rolled the job back
 	Reason   string      `json:"reason,omitempty"`   // why the job's deploy is in its state, for people
 	Created  bool        `json:"created,omitempty"`  // true when the group has created the job
+	Scaled   bool        `json:"scaled,omitempty"`   // true when the group has scaled the job without a deploy
 	Removed  bool        `json:"removed,omitempty"`  // true when the group's rollback has removed the job again
 	// What was submitted for the job after the group, for people. From then on, the group leaves the job alone.
 	SupersededBy string `json:"superseded_by,omitempty"`

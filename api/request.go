@@ -65,6 +65,8 @@ type Written struct {
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
 	// Why a build must fail although no deploy began: the job has this spec, but its deploy or scaling has failed.
 	Failures []string `json:"failures,omitzero"`
+	// Whether the change has worked, and where to wait for that; only for a spec or a number of instances.
+	Outcome Outcome `json:"outcome,omitzero"`
 }
 
 // WrittenDeploy is the response to a write that begins, controls or ends a deploy: the deploy afterwards, without its
@@ -82,8 +84,8 @@ type WrittenDeploy struct {
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
 	// Why a build must fail although no deploy began: the job has this spec, but its deploy or scaling has failed.
 	Failures []string `json:"failures,omitzero"`
-	// The job's `scaling`, if the spec needed no deploy. While it is in progress, poll the job for the outcome.
-	Scaling *Scaling `json:"scaling,omitempty"`
+	Scaling  *Scaling `json:"scaling,omitempty"` // the job's `scaling`, if the spec needed no deploy
+	Outcome  Outcome  `json:"outcome"`           // whether the change has worked, and where to wait for that
 }
 
 // WrittenGroup is the response to a write of a deploy group: the group afterwards.

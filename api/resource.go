@@ -95,15 +95,16 @@ type GroupMembership struct {
 // Scaling is the outcome of a spec that needs no deploy, because at most its number of instances is new.
 type Scaling struct {
 	// `in_progress` until the instances are ready, then `succeeded`. It is `failed` if they crash-loop or miss
-	// `update.deadline`, until they recover. Nothing is rolled back. It is `superseded` if another spec comes first.
+	// `update.deadline`, until they recover. Nothing is rolled back. It is `superseded` if another spec or number of
+	// instances comes first.
 	State  DeployState `json:"state"`
 	Reason string      `json:"reason,omitempty"` // why it failed, or which instances it has not waited for
 }
 
-// ScaleStatus says whether a service has as many instances as it should now, whichever versions they run.
+// ScaleStatus has the outcome of the last change of a service, and counts its instances, whichever versions they run.
 type ScaleStatus struct {
-	// `succeeded` if each instance has a ready task, and those of removed instances have ended. It is `failed` while
-	// instances crash-loop or cannot start, and otherwise `in_progress`.
+	// `in_progress`, `succeeded` or `failed`, like the outcome of the last scale or spec. It is also `failed` while the
+	// job is paused.
 	State   DeployState `json:"state"`
 	Reason  string      `json:"reason,omitempty"` // why it failed
 	Ready   int         `json:"ready"`            // instances that have a ready task

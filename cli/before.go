@@ -32,12 +32,6 @@ func failedInBefore(d *api.Deploy) bool {
 		d.Before.State != "succeeded"
 }
 
-// lacksBefore reports whether a job can start no instance, because its deploy ended before update.before succeeded.
-func lacksBefore(j *api.Job) bool {
-	d := j.LatestDeploy
-	return d != nil && d.Number == j.Deploy && d.State.Over() && d.Before != nil && d.Before.State != "succeeded"
-}
-
 // noteServiceDeploys says in the reason of each run of update.before which deploy of the service it belongs to. The
 // run's own deploy number is that of its task job, and may differ.
 func noteServiceDeploys(ctx context.Context, c *client.Client, job string, runs []api.Run) {

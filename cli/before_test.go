@@ -12,11 +12,9 @@ import (
 func TestScale_WaitEndsIfBeforeNeverSucceeded(t *testing.T) {
 	t.Parallel()
 	d := endedDeploy(api.DeployFailed, "")
-	d.Before = &api.BeforeRun{State: "failed"}
 	r := newFakeAPI(t, map[string]any{
-		"PUT " + helloPath + "/instances": api.Written{Changed: true, Warnings: []string{"few agents"}},
-		"GET " + helloPath:                api.Job{Instances: 2, Deploy: d.Number, LatestDeploy: d},
-		"GET /v1/events":                  []*api.Deploy{},
+		"PUT " + helloPath + "/instances": api.Written{Job: d.Job, Changed: true, Warnings: []string{"few agents"},
+			Outcome: api.Outcome{State: api.OutcomeFailed, Reason: "no instance starts until update.before has succeeded"}},
 	})
 	code, _, errs := r.run("scale", d.Job, "2", "--wait", "--timeout", "1m")
 	require.NotZero(t, code)

@@ -16,11 +16,11 @@ func bulkBounce(c *client.Client, r api.BounceRequest, f waitFlags, yes bool) bu
 			if err != nil {
 				return explainDeployConflict(o, err, fmt.Sprintf("`perigee cancel %s`", j.Job))
 			}
-			if f.detached() || w.State.Over() || awaitsResume(&w.Deploy) {
+			if f.detached() || w.Outcome.State.Over() {
 				return followStarted(ctx, o, c, w, f)
 			}
 			o.warn(w.Warnings...)
-			return awaitBounce(ctx, o, c, &w.Deploy)
+			return awaitBounce(ctx, o, c, w)
 		}}
 }
 
@@ -34,18 +34,21 @@ func whyNotBounce(j *api.Job) string {
 	return ""
 }
 
-func awaitBounce(ctx context.Context, o *output, c *client.Client, started *api.Deploy) error {
-	for d, err := range c.FollowDeploy(ctx, started.Job, started.Number) {
-		if err != nil {
-			return err
-		}
-		if !d.State.Over() && !isPausedOnFailure(d) {
-			continue
-		}
-		if err := o.show(d, nil); err != nil {
-			return err
-		}
-		return reportDeployOutcome(ctx, o, c, d, false, api.DeploySucceeded)
+func awaitBounce(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy) error {
+	if _, err := c.Await(ctx, w.Outcome, nil); err != nil {
+		return err
 	}
-	return failuref("the scheduler closed the stream before deploy %d ended", started.Number)
+	var end *api.Deploy
+	err := c.Outlast(ctx, func() (err error) {
+		end, err = c.Deploy(ctx, w.Job, w.Number)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	end.Spec = nil
+	if err := o.show(end, nil); err != nil {
+		return err
+	}
+	return reportDeployOutcome(ctx, o, c, end, false, api.DeploySucceeded)
 }

@@ -80,8 +80,8 @@ than 50 jobs. No file starts after a few have failed; run the command again to c
 that somebody else deploys, rolls back or removes in the meantime keeps that change.
 
 If only the number of instances differs, the service is scaled without a deploy. The command
-still waits for the instances, and fails if they crash-loop or miss update.deadline. So does
-repeating it, until they are ready.
+still waits until the instances are ready and surplus ones no longer serve, and fails if they
+crash-loop or miss update.deadline. So does repeating it, until they are ready.
 
 A deploy of a paused job starts when you resume the job; this command does not wait for it.
 
@@ -214,14 +214,6 @@ func (d *submission) deployJob(ctx context.Context) error {
 	}
 	printPoolSettings(o, d.pools)
 	w.Warnings = d.withPlanWarnings(w.Warnings)
-	if len(w.Failures) > 0 && w.State != api.DeploySuperseded {
-		return reportUnchanged(o, w)
-	}
-	isScaling := w.Scaling != nil && w.Scaling.State == api.DeployInProgress
-	hasDeployToFollow := w.Began || !w.State.Over() || w.State == api.DeploySuperseded
-	if (w.Changed || isScaling) && !hasDeployToFollow {
-		return d.followScaled(ctx, w)
-	}
 	return followStarted(ctx, o, c, w, f.wait)
 }
 
@@ -268,6 +260,8 @@ func followStarted(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	const started = "Deploy NUMBER of JOB has started: `perigee deploy show JOB NUMBER --watch` follows it."
 	finished := w.State.Over()
 	switch {
+	case w.Scaling != nil && (finished || isRestart(&w.Deploy)):
+		return followScaling(ctx, o, c, w, f)
 	case finished && !w.Changed && w.State != api.DeploySuperseded:
 		return reportUnchanged(o, w)
 	case awaitsResume(&w.Deploy):
@@ -333,4 +327,9 @@ func watchAbortedError(ctx context.Context, o *output, err error, subject, hint 
 		return context.Canceled
 	}
 	return err
+}
+
+// isRestart reports whether a deploy brings no new spec.
+func isRestart(d *api.Deploy) bool {
+	return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
 }

@@ -46,12 +46,12 @@ func (d *fleetDeploy) submit(ctx context.Context, f *fleetFile, send func(client
 	sum := sha256.Sum256([]byte(f.jobs[0].Spec.Job))
 	options := client.WriteOptions{IdempotencyKey: fmt.Sprintf("%s-%x", d.flags.key, sum[:8])}
 	for {
-		err := outlastFailover(ctx, func() error { return send(options) })
+		err := outlastFailover(ctx, d.client, func() error { return send(options) })
 		var p *api.Problem
 		if !errors.As(err, &p) || !isPassingObstacle(p.Deploy) {
 			return explainDeployConflict(d.output, err, "--replace")
 		}
-		if _, err := d.follow(ctx, f, p.Deploy); err != nil && !isNotFound(err) {
+		if _, err := d.await(ctx, f, p.Deploy.Job, p.Deploy.AsOutcome()); err != nil && !isNotFound(err) {
 			return err
 		}
 	}
@@ -59,32 +59,39 @@ func (d *fleetDeploy) submit(ctx context.Context, f *fleetFile, send func(client
 
 // isPassingObstacle reports whether a deploy, which may be nil, brings no new spec and ends by itself.
 func isPassingObstacle(d *api.Deploy) bool {
-	if d == nil || isAtRest(d) {
+	if d == nil || d.AsOutcome().State.Over() || isOfPausedJob(d) {
 		return false
 	}
-	return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret || d.State == api.DeployRollingBack
+	return isRestart(d) || d.State == api.DeployRollingBack
 }
 
-// isAtRest reports whether a deploy has ended, has failed, or belongs to a paused job.
-func isAtRest(d *api.Deploy) bool {
-	isJobPaused := d.Rollout != nil && isHeldByJob(d.Rollout)
-	return d.State.Over() || isPausedOnFailure(d) || isJobPaused
-}
+func isOfPausedJob(d *api.Deploy) bool { return d.Rollout != nil && isHeldByJob(d.Rollout) }
 
-// follow waits until a deploy is at rest.
-func (d *fleetDeploy) follow(ctx context.Context, f *fleetFile, deploy *api.Deploy) (*api.Deploy, error) {
-	if isAtRest(deploy) {
-		return deploy, nil
-	}
-	for latest, err := range d.client.FollowDeploy(ctx, deploy.Job, deploy.Number) {
-		if err != nil || isAtRest(latest) {
-			return latest, err
+// errJobPaused ends the wait for a deploy whose job somebody has paused, so that other files can take its turn.
+var errJobPaused = errors.New("the job is paused")
+
+// await waits for an outcome. It counts a deploy whose job gets paused as deferred.
+func (d *fleetDeploy) await(ctx context.Context, f *fleetFile, job string, o api.Outcome) (api.Outcome, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	reason := ""
+	o, err := d.client.Await(ctx, o, func(o api.Outcome) {
+		if o.Reason == reason {
+			return
 		}
-		if latest.Rollout != nil {
-			f.waitsFor.Store(&latest.Rollout.Waits)
+		reason = o.Reason
+		f.waitsFor.Store(&o.Reason)
+		if o.Deploy == 0 {
+			return
 		}
+		if deploy, err := d.client.Deploy(ctx, job, o.Deploy); err == nil && isOfPausedJob(deploy) {
+			stop(errJobPaused)
+		}
+	})
+	if errors.Is(context.Cause(ctx), errJobPaused) {
+		return api.Outcome{State: api.OutcomeDeferred, Deploy: o.Deploy}, nil
 	}
-	return nil, errors.New("the scheduler closed the stream before the deploy ended")
+	return o, err
 }
 
 func (d *fleetDeploy) deployJob(ctx context.Context, f *fleetFile) (fleet.State, error) {
@@ -99,43 +106,27 @@ func (d *fleetDeploy) deployJob(ctx context.Context, f *fleetFile) (fleet.State,
 	}
 	f.deploy = w.Number
 	f.addWarnings(w.Warnings)
-	if len(w.Failures) > 0 && w.State != api.DeploySuperseded {
-		return "", failuresError(w.Failures)
-	}
-	if hasDeploy := w.Began || !w.State.Over() || w.State == api.DeploySuperseded; hasDeploy {
-		return d.awaitDeploy(ctx, f, &w.Deploy)
-	}
-	return d.awaitScaling(ctx, f, w)
-}
-
-func (d *fleetDeploy) awaitDeploy(ctx context.Context, f *fleetFile, deploy *api.Deploy) (fleet.State, error) {
-	if d.detaches(f) && !isAtRest(deploy) {
-		return fleet.Started, nil
-	}
-	end, err := d.follow(ctx, f, deploy)
-	if err != nil {
-		return "", err
-	}
-	if end.State == api.DeployInProgress && !isPausedOnFailure(end) {
-		return fleet.Paused, nil
-	}
-	return fleet.Deployed, reportDeployOutcome(ctx, d.quietOutput(f), d.client, end, false, api.DeploySucceeded)
-}
-
-// awaitScaling waits for the instances of a spec that needed no deploy.
-func (d *fleetDeploy) awaitScaling(ctx context.Context, f *fleetFile, w *api.WrittenDeploy) (fleet.State, error) {
-	isScaling := w.Scaling != nil && !w.Scaling.State.Over()
-	switch {
-	case !w.Changed && !isScaling:
+	isUnchanged := !w.Changed && w.State.Over() && w.Outcome.State.OK()
+	if isUnchanged {
 		return fleet.Unchanged, nil
-	case d.detaches(f) || f.jobs[0].Spec.Kind != api.KindService:
+	}
+	if d.detaches(f) && !w.Outcome.State.Over() {
 		return fleet.Started, nil
 	}
-	watch := scaleWatch{output: d.quietOutput(f), client: d.client, job: w.Job, instances: w.Instances, asDeploy: true}
-	return fleet.Deployed, outlastFailover(ctx, func() error {
-		_, err := watch.run(ctx)
-		return err
-	})
+	w.Outcome, err = d.await(ctx, f, w.Job, w.Outcome)
+	switch {
+	case err != nil:
+		return "", err
+	case !w.Outcome.State.OK():
+		return "", changeError(ctx, d.client, w)
+	case w.Outcome.State == api.OutcomeDeferred && !w.State.Over():
+		return fleet.Paused, nil
+	case w.Began:
+		warnOfUnreachablePorts(ctx, d.quietOutput(f), d.client, w.Job, w.Number)
+	case w.Outcome.Reason != "":
+		f.addWarnings([]string{w.Outcome.Reason})
+	}
+	return fleet.Deployed, nil
 }
 
 func (d *fleetDeploy) deployGroup(ctx context.Context, f *fleetFile) (fleet.State, error) {

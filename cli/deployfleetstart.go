@@ -28,7 +28,7 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 		return nil, err
 	}
 	a.outages.isFollowing = true
-	if err := outlastFailover(ctx, func() error { return s.readGroups(ctx, c) }); err != nil {
+	if err := outlastFailover(ctx, c, func() error { return s.readGroups(ctx, c) }); err != nil {
 		return nil, err
 	}
 	if err := a.readChecksums(ctx, m.Jobs); err != nil {
@@ -39,7 +39,7 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 	}
 	planner := newBatchPlanner(c, m)
 	planner.keepsGoing = true
-	if err := outlastFailover(ctx, func() error { return planner.run(ctx) }); err != nil {
+	if err := outlastFailover(ctx, c, func() error { return planner.run(ctx) }); err != nil {
 		return nil, err
 	}
 	for i, j := range m.Jobs {

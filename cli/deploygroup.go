@@ -136,7 +136,7 @@ func (d *submission) deployGroup(ctx context.Context) error {
 	w.Warnings = d.withPlanWarnings(w.Warnings)
 	switch {
 	case w.State == api.DeploySucceeded && (!w.Changed || f.wait.detached()):
-		return reportFinishedGroup(ctx, o, c, w)
+		return reportFinishedGroup(o, w)
 	case !w.State.Over() && f.wait.detached():
 		message := fmt.Sprintf("Group %s of %d jobs has started: `perigee deploy-group show %s --watch` follows it.",
 			w.ID, len(jobs), w.ID)
@@ -146,15 +146,11 @@ func (d *submission) deployGroup(ctx context.Context) error {
 	return awaitGroup(ctx, o, c, &w.DeployGroup, f.wait.timeout)
 }
 
-// reportFinishedGroup reports a group that had already ended when its request returned, without waiting for instances.
-func reportFinishedGroup(ctx context.Context, o *output, c *client.Client, w *api.WrittenGroup) error {
-	scaled, err := scaledMembers(ctx, c, &w.DeployGroup)
-	if err != nil {
-		return err
-	}
+// reportFinishedGroup reports a group that had already succeeded when its request returned.
+func reportFinishedGroup(o *output, w *api.WrittenGroup) error {
 	message := fmt.Sprintf("Nothing to change: the %d jobs already have these specs.", len(w.Members))
-	hasDeploys := slices.ContainsFunc(w.Members, func(m api.DeployGroupEntry) bool { return m.Deploy != 0 })
-	if w.Changed && (hasDeploys || len(scaled) > 0) {
+	hasChanges := slices.ContainsFunc(w.Members, func(m api.DeployGroupEntry) bool { return m.Deploy != 0 || m.Scaled })
+	if w.Changed && hasChanges {
 		message = fmt.Sprintf("Group %s of %d jobs %s: `perigee deploy-group show %[1]s` has the details.",
 			w.ID, len(w.Members), outcomePhrase(string(w.State)))
 	}

@@ -45,10 +45,6 @@ func (w *groupWatch) await(ctx context.Context, timeout time.Duration) error {
 	}
 	end := w.group
 	if end.State == api.DeploySucceeded {
-		err := outlastFailover(ctx, func() error { return awaitScaledMembers(ctx, o, c, end, timeout) })
-		if err != nil {
-			return errors.Join(err, o.show(end, nil))
-		}
 		for _, m := range end.Members {
 			if m.Deploy != 0 {
 				warnOfUnreachablePorts(ctx, o, c, m.Job, m.Deploy)
@@ -117,7 +113,7 @@ func (w *groupWatch) run(ctx context.Context) error {
 		if w.group.State.Over() {
 			return nil
 		}
-		if err := outlastFailover(ctx, func() error { return w.advance(ctx) }); err != nil {
+		if err := w.client.Outlast(ctx, func() error { return w.advance(ctx) }); err != nil {
 			return err
 		}
 	}

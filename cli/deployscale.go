@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,72 +13,119 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// followScaled reports a request that scaled or resumed a job without a deploy. Unless the user does not want to wait,
-// it first waits for the instances.
-func (d *submission) followScaled(ctx context.Context, w *api.WrittenDeploy) error {
-	o, wait := d.output, d.flags.wait
-	message := "Only the number of instances differs: JOB is scaled to " + english.Count(w.Instances, "instance") +
-		", without a deploy"
-	if !w.Changed {
-		message = "JOB already has this spec"
-	} else if d.flags.resume {
-		message = "JOB already has this spec, and is resumed without a deploy"
-	}
-	if wait.detached() || d.manifest.Jobs[0].Spec.Kind != api.KindService {
-		message += ". `perigee status JOB` shows the progress."
-		return printDeployResult(o, w, message, message)
-	}
+// followScaling reports a spec of a service that needed no deploy of its own. Unless the user does not want to wait, it
+// first waits for the outcome.
+func followScaling(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, f waitFlags) error {
 	o.warn(w.Warnings...)
-	watch := scaleWatch{
-		output: o, client: d.client, job: w.Job, instances: w.Instances, timeout: wait.timeout, asDeploy: true,
+	message := strings.NewReplacer("JOB", w.Job, "NUMBER", fmt.Sprint(w.Number)).Replace(describeScaling(w))
+	if f.detached() && !w.Outcome.State.Over() {
+		return o.show(w, func() { o.printf("%s. `perigee status %s` shows the progress.\n", message, w.Job) })
 	}
-	job, err := watch.run(ctx)
+	hasNews := w.Changed || !w.Outcome.State.Over()
+	outcome, err := awaitScaling(ctx, o, c, w.Job, w.Outcome, f.timeout)
 	if err != nil {
 		return err
 	}
-	if s := job.Scaling; s != nil && s.Reason != "" && !slices.Contains(w.Warnings, s.Reason) {
-		o.warn(s.Reason)
+	w.Outcome = outcome
+	if !outcome.State.OK() {
+		return errors.Join(changeError(ctx, c, w), o.show(w, nil))
 	}
-	w.Updated, w.Instances = job.Tasks.Ready, job.Instances
-	message = strings.Replace(message, "JOB", w.Job, 1)
-	return o.show(w, func() { o.printf("%s; %d of %d ready.\n", message, w.Updated, w.Instances) })
+	if outcome.Reason != "" && !slices.Contains(w.Warnings, outcome.Reason) {
+		o.warn(outcome.Reason)
+	}
+	if !hasNews {
+		return o.show(w, func() { o.printf("Nothing to change: %s.\n", message) })
+	}
+	if job, err := c.Job(ctx, w.Job); err == nil && job.Scale != nil { // the outcome stands without the counts
+		w.Updated, w.Instances, w.Scaling = job.Scale.Ready, job.Instances, job.Scaling
+		message += fmt.Sprintf("; %d of %d ready", w.Updated, w.Instances)
+	}
+	return o.show(w, func() { o.println(message + ".") })
 }
 
-// scaledMembers returns the services that a finished group has scaled without a deploy. The group does not list them,
-// but they are the members without a deploy that changed while it was in progress.
-func scaledMembers(ctx context.Context, c *client.Client, g *api.DeployGroup) ([]*api.Job, error) {
-	var scaled []*api.Job
-	for _, m := range g.Members {
-		if m.Deploy != 0 || m.SupersededBy != "" || g.EndedAt == nil {
-			continue
-		}
-		job, err := c.Job(ctx, m.Job)
-		switch {
-		case isNotFound(err):
-		case err != nil:
-			return nil, fmt.Errorf("check whether group %s has scaled %s: %w", g.ID, m.Job, err)
-		case job.Kind == api.KindService && !job.UpdatedAt.Before(g.CreatedAt) && !job.UpdatedAt.After(*g.EndedAt):
-			scaled = append(scaled, job)
-		}
+func describeScaling(w *api.WrittenDeploy) string {
+	switch {
+	case !w.Changed:
+		return "JOB already has this spec, from deploy NUMBER"
+	case w.Outcome.ScaledFrom == nil:
+		return "JOB already has this spec, and needs no deploy"
 	}
-	return scaled, nil
+	return "Only the number of instances differs: JOB is scaled " + scaledTo(w.Outcome, w.Instances) +
+		", without a deploy"
 }
 
-// awaitScaledMembers waits until the services that a group has scaled have no surplus tasks.
-func awaitScaledMembers(
-	ctx context.Context, o *output, c *client.Client, g *api.DeployGroup, timeout time.Duration,
-) error {
-	scaled, err := scaledMembers(ctx, c, g)
+// scaledTo returns "from 8 to 2 instances".
+func scaledTo(outcome api.Outcome, instances int) string {
+	to := "to " + english.Count(instances, "instance")
+	if outcome.ScaledFrom == nil {
+		return to
+	}
+	return fmt.Sprintf("from %d %s", *outcome.ScaledFrom, to)
+}
+
+// changeError returns the error for a write whose outcome is a failure.
+func changeError(ctx context.Context, c *client.Client, w *api.WrittenDeploy) error {
+	outcome := w.Outcome
+	if outcome.Deploy != 0 {
+		if d, err := c.Deploy(ctx, w.Job, outcome.Deploy); err == nil && d.AsOutcome().State == outcome.State {
+			return deployError(ctx, c, d, false)
+		}
+	}
+	subject := w.Job + " has this spec"
+	if outcome.State == api.OutcomeSuperseded || outcome.Deploy != 0 {
+		subject = "the change of " + w.Job + " was accepted"
+	}
+	return &exitError{code: exitCodeForOutcome(outcome.State), err: scalingError(ctx, c, w.Job, subject, outcome)}
+}
+
+// scalingError describes a failure, with the output of the last failed task if instances are crash-looping.
+func scalingError(ctx context.Context, c *client.Client, name, subject string, outcome api.Outcome) error {
+	var log []string
+	if job, err := c.Job(ctx, name); err == nil && job.Tasks.Failing > 0 && outcome.State == api.OutcomeFailed {
+		log = failedTaskLog(ctx, c, &api.Deploy{Job: name, Number: job.Deploy})
+	}
+	return fmt.Errorf("%s, but %s%s\n`perigee explain %s` shows the current state",
+		subject, outcome.Reason, prefixed("\n", strings.Join(log, "\n")), name)
+}
+
+// awaitScaling waits for the outcome of a change without a deploy, and shows how many instances are ready meanwhile.
+func awaitScaling(
+	ctx context.Context, o *output, c *client.Client, job string, outcome api.Outcome, timeout time.Duration,
+) (api.Outcome, error) {
+	var progress func(api.Outcome)
+	if !o.isJSON() {
+		began, last := o.now(), ""
+		show := func(line string) {
+			if line != last {
+				o.printf("%s  %s: %s\n", o.clock(o.now()), job, line)
+			}
+			last = line
+		}
+		o.onDisconnect = func(error) { show("no scheduler is reachable; retrying") }
+		progress = func(api.Outcome) {
+			if j, err := c.Job(ctx, job); err == nil && j.Scale != nil { // the wait reports errors
+				show(describeReadiness(j, o.now().Sub(began) >= waitReportDelay))
+			}
+		}
+	}
+	outcome, err := c.Await(ctx, outcome, progress)
 	if err != nil {
-		return err
+		return outcome, watchAbortedError(ctx, o, err, "the scaling of "+job,
+			fmt.Sprintf("`perigee explain %s` shows the current state", job), timeout)
 	}
-	for _, job := range scaled {
-		watch := scaleWatch{
-			output: o, client: c, job: job.Job, instances: job.Instances, timeout: timeout, asDeploy: true,
-		}
-		if _, err := watch.run(ctx); err != nil {
-			return fmt.Errorf("%w\nthe jobs of group %s are not rolled back", err, g.ID)
-		}
+	return outcome, nil
+}
+
+func describeReadiness(j *api.Job, withCause bool) string {
+	line := fmt.Sprintf("%d of %s ready", j.Scale.Ready, english.Count(j.Instances, "instance")) + unconfirmedSuffix(*j)
+	if j.Tasks.Stopping > 0 {
+		line += fmt.Sprintf(", %d stopping", j.Tasks.Stopping)
 	}
-	return nil
+	if withCause && len(j.Pending) > 0 {
+		line += fmt.Sprintf("; %d pending: %s", j.Pending[0].Tasks, j.Pending[0].Summary)
+	}
+	if withCause {
+		line += prefixed("; ", j.StopWait)
+	}
+	return line
 }

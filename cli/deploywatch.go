@@ -88,7 +88,7 @@ func (w *deployWatch) run(ctx context.Context) (*api.Deploy, error) {
 				return nil, cmp.Or(ctx.Err(), u.err)
 			}
 			w.handleUpdate(ctx, u)
-			if u.deploy != nil && (u.deploy.State.Over() || isPausedOnFailure(u.deploy)) {
+			if u.deploy != nil && isDecided(u.deploy) {
 				return u.deploy, nil
 			}
 		case <-frames.C:

@@ -5,11 +5,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/retry"
 )
 
 // drainWatch waits until machines have no tasks left.
@@ -21,7 +21,6 @@ type drainWatch struct {
 	emptied       []string        // machines that have become empty
 	mustStayEmpty bool            // whether the user may switch them off together, after the wait
 	notEmpty      []string        // machines whose drain has ended too early
-	unavailable   bool            // whether the last poll reached no scheduler
 }
 
 // openDrainWatch starts watching machines. It misses no event after it returns.
@@ -103,28 +102,25 @@ func (l *drainWatch) follow(ctx context.Context) error {
 	return nil
 }
 
-// fetch returns all agents, or nil while no scheduler is reachable, since the drain will continue under the next
-// leader.
-func (l *drainWatch) fetch(ctx context.Context) ([]api.Agent, error) {
-	agents, err := l.watch.client.Agents(ctx)
-	if err != nil {
-		if ctx.Err() != nil || !isUnavailable(err) {
-			return nil, err
+// fetch returns all agents. It waits for a scheduler, since the drain will continue under the next leader.
+func (l *drainWatch) fetch(ctx context.Context) (agents []api.Agent, err error) {
+	announce := sync.OnceFunc(func() {
+		l.view.line(l.now(), "no scheduler is reachable; the drain continues when one leads again")
+	})
+	err = l.watch.client.Outlast(ctx, func() error {
+		agents, err = l.watch.client.Agents(ctx)
+		if ctx.Err() == nil && client.IsTransient(err) {
+			announce()
 		}
-		if !l.unavailable {
-			l.unavailable = true
-			l.view.line(l.now(), "no scheduler is reachable; the drain continues when one leads again")
-		}
-		return nil, nil
-	}
-	l.unavailable = false
-	return agents, nil
+		return err
+	})
+	return agents, err
 }
 
 // poll fetches and shows the current state of the machines that may still have tasks.
 func (l *drainWatch) poll(ctx context.Context) ([]api.Agent, error) {
 	agents, err := l.fetch(ctx)
-	if agents == nil {
+	if err != nil {
 		return nil, err
 	}
 	agents = slices.DeleteFunc(agents, func(g api.Agent) bool { return !l.hosts[g.Host] })
@@ -132,21 +128,9 @@ func (l *drainWatch) poll(ctx context.Context) ([]api.Agent, error) {
 	return agents, nil
 }
 
-// awaitAgents repeats a query for agents until a scheduler responds.
-func awaitAgents(ctx context.Context, query func(context.Context) ([]api.Agent, error)) ([]api.Agent, error) {
-	for {
-		if agents, err := query(ctx); agents != nil || err != nil {
-			return agents, err
-		}
-		if err := retry.Sleep(ctx, reconnectDelay); err != nil {
-			return nil, err
-		}
-	}
-}
-
 // catchUp checks on the machines after events may have been missed.
 func (l *drainWatch) catchUp(ctx context.Context) error {
-	agents, err := awaitAgents(ctx, l.poll)
+	agents, err := l.poll(ctx)
 	if err == nil {
 		l.reconcile(ctx, agents)
 	}
@@ -155,7 +139,7 @@ func (l *drainWatch) catchUp(ctx context.Context) error {
 
 // confirmEmpty finds the empty machines that have returned to service during the wait for the others.
 func (l *drainWatch) confirmEmpty(ctx context.Context) error {
-	agents, err := awaitAgents(ctx, l.fetch)
+	agents, err := l.fetch(ctx)
 	for _, g := range agents {
 		isEmpty := g.Hold != nil && g.Hold.DrainedAt != nil
 		if !isEmpty && slices.Contains(l.emptied, g.Host) {

@@ -2,34 +2,25 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"time"
 
-	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/api/client"
 )
 
-// failoverTimeout is how long a deploy of several jobs retries a request while no scheduler can handle it.
+// failoverTimeout is how long a deploy of several jobs tries to start them while no scheduler can handle that.
 const failoverTimeout = 2 * time.Minute
 
-// outlastFailover repeats an idempotent request while no scheduler is available.
-func outlastFailover(ctx context.Context, request func() error) error {
-	err := request()
+// outlastFailover repeats an idempotent request for a while. A wait for an accepted change has no such limit.
+func outlastFailover(ctx context.Context, c *client.Client, request func() error) error {
 	deadline := time.Now().Add(failoverTimeout)
-	for isOutage(err) && time.Now().Before(deadline) && retry.Sleep(ctx, reconnectDelay) == nil {
-		err = request()
-	}
-	return err
-}
-
-// isOutage is like isUnavailable, but includes the responses of a load balancer whose scheduler has died.
-func isOutage(err error) bool {
-	var p *api.Problem
-	if errors.As(err, &p) && p.Type == "" {
-		return p.Status >= http.StatusBadGateway && p.Status <= http.StatusGatewayTimeout
-	}
-	return isUnavailable(err)
+	var last error
+	_ = c.Outlast(ctx, func() error { // it returns last, or nil
+		if last = request(); time.Now().Before(deadline) {
+			return last
+		}
+		return nil
+	})
+	return last
 }
 
 // isRejection reports whether the scheduler has refused a request for its content.

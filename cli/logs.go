@@ -239,7 +239,7 @@ func copyLines[Line any](dst io.Writer, log interface {
 func withReconnect(ctx context.Context, read func() error) error {
 	for {
 		err := read()
-		if err == nil || ctx.Err() != nil || !isUnavailable(err) {
+		if err == nil || ctx.Err() != nil || !client.IsTransient(err) {
 			return err
 		}
 		if err := retry.Sleep(ctx, reconnectDelay); err != nil {

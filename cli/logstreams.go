@@ -116,7 +116,7 @@ func (r *logReader) printInOrder(ctx context.Context, writers []*logWriter) erro
 		}
 		return out
 	}, func(out []byte) []byte { return out })
-	if r.follow && isUnavailable(err) {
+	if r.follow && client.IsTransient(err) {
 		return nil
 	}
 	return err

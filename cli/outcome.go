@@ -15,20 +15,31 @@ import (
 	"github.com/perigee-sched/perigee/internal/deployfailure"
 )
 
-// exitCodeForDeploy returns the exit status for the outcome of a deploy.
-func exitCodeForDeploy(s api.DeployState) int {
+// exitCodeForDeploy returns the exit status for the final state of a deploy or group.
+func exitCodeForDeploy(s api.DeployState) int { return exitCodeForOutcome(api.OutcomeState(s)) }
+
+// exitCodeForOutcome returns the exit status for the outcome of a deploy.
+func exitCodeForOutcome(s api.OutcomeState) int {
 	switch s {
-	case api.DeploySucceeded:
+	case api.OutcomeSucceeded, api.OutcomeDeferred:
 		return 0
-	case api.DeployRolledBack:
+	case api.OutcomeRolledBack:
 		return codeRolledBack
-	case api.DeployCancelled:
+	case api.OutcomeCancelled:
 		return codeCancelled
-	case api.DeploySuperseded:
+	case api.OutcomeSuperseded:
 		return codeSuperseded
-	case api.DeployFailed, api.DeployInProgress, api.DeployRollingBack:
+	case api.OutcomePaused:
+		return codeFailedPaused
+	case api.OutcomeFailed, api.OutcomeInProgress:
 	}
 	return codeDeployFailed
+}
+
+// isDecided reports whether a watch of a deploy is over. A user who watches a deferred one waits for it to begin.
+func isDecided(d *api.Deploy) bool {
+	state := d.AsOutcome().State
+	return state.Over() && state != api.OutcomeDeferred
 }
 
 // reportDeployOutcome reports the outcome of a deploy. It returns an error unless the deploy is in one of the wanted
@@ -45,6 +56,11 @@ func reportDeployOutcome(
 		}
 		return nil
 	}
+	return deployError(ctx, c, end, logShown)
+}
+
+// deployError returns the error for a deploy that has not ended as the user wanted.
+func deployError(ctx context.Context, c *client.Client, end *api.Deploy, logShown bool) error {
 	if isPausedOnFailure(end) {
 		return pausedDeployError(ctx, c, end)
 	}
@@ -61,9 +77,7 @@ func reportDeployOutcome(
 }
 
 // isPausedOnFailure reports whether a deploy has failed and waits for a user to decide how to continue.
-func isPausedOnFailure(d *api.Deploy) bool {
-	return !d.State.Over() && d.Rollout != nil && d.Rollout.Failed != ""
-}
+func isPausedOnFailure(d *api.Deploy) bool { return d.AsOutcome().State == api.OutcomePaused }
 
 // pausedDeployError returns the error for a deploy that failed and is paused.
 func pausedDeployError(ctx context.Context, c *client.Client, d *api.Deploy) error {

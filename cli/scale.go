@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,6 +32,9 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 				}
 				return a.resumeAutoscaling(cmd.Context(), c, args[0])
 			}
+			if strings.HasPrefix(args[1], "+") {
+				return usageErrorf("%q is not a number of instances: pass the new total, without a sign", args[1])
+			}
 			n, err := strconv.Atoi(args[1])
 			if err != nil || n < 0 {
 				return usageErrorf("%q is not a number of instances", args[1])
@@ -50,32 +54,23 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 			} else {
 				w, err = c.ScaleJob(cmd.Context(), args[0], n, precondition)
 			}
-			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
-			if err == nil && wait {
-				if !w.Changed { // its warnings describe the tasks as they are before the wait
-					w.Warnings = nil
-				}
-				if !a.isJSON() { // the wait may be long, or fail
-					a.warn(w.Warnings...)
-					w.Warnings = nil
-				}
-				ctx, cancel := withOptionalTimeout(cmd.Context(), timeout)
-				defer cancel()
-				watch := scaleWatch{output: a.output, client: c, job: args[0], instances: n, timeout: timeout}
-				progress = ""
-				_, err = watch.run(ctx)
-			}
 			if err != nil {
 				return err
 			}
-			return printWritten(a.output, w,
-				fmt.Sprintf("%s is scaled to %s%s.%s",
-					args[0], english.Count(n, "instance"), untilSuffix(a.output, duration), progress),
+			scaled := fmt.Sprintf("%s is scaled %s%s", args[0], scaledTo(w.Outcome, n), untilSuffix(a.output, duration))
+			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
+			if wait {
+				if err := a.awaitScale(cmd.Context(), c, w, scaled, timeout); err != nil {
+					return err
+				}
+				progress = ""
+			}
+			return printWritten(a.output, w, scaled+"."+progress,
 				fmt.Sprintf("%s already has %s.", args[0], english.Count(n, "instance")))
 		}),
 	}
 	addForFlag(c, &duration, "undo it after this time")
-	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and the others have stopped")
+	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and no others serve")
 	durationVar(c, &timeout, "timeout", 0, "stop waiting after this time")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before scaling a production job to 0")
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
@@ -87,6 +82,28 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 		return explainFlagError(c, err)
 	})
 	return c
+}
+
+// awaitScale waits for the outcome of a scale, and puts it into w. scaled says what the scale has done.
+func (a *app) awaitScale(
+	ctx context.Context, c *client.Client, w *api.Written, scaled string, timeout time.Duration,
+) (err error) {
+	if !a.isJSON() { // the wait may be long, or fail
+		a.warn(w.Warnings...)
+		w.Warnings = nil
+	}
+	ctx, cancel := withOptionalTimeout(ctx, timeout)
+	defer cancel()
+	w.Outcome, err = awaitScaling(ctx, a.output, c, w.Job, w.Outcome, timeout)
+	switch {
+	case err != nil:
+		return err
+	case w.Outcome.State != api.OutcomeSucceeded: // the user has asked to wait for instances, so deferred is no success
+		return scalingError(ctx, c, w.Job, scaled, w.Outcome)
+	case w.Outcome.Reason != "":
+		w.Warnings = append(w.Warnings, w.Outcome.Reason)
+	}
+	return nil
 }
 
 // confirmScaleToZero asks before all instances of a production job stop. Scripts need no --yes: it asks

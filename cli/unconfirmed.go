@@ -18,13 +18,6 @@ func unconfirmedSuffix(j api.Job) string {
 	return ""
 }
 
-// warnUnconfirmed qualifies a success, which may rest on the last known state of tasks.
-func warnUnconfirmed(o *output, j *api.Job) {
-	if warning := staleness.UnconfirmedWarning(j.Job, j.Tasks); warning != "" && !o.hasWarned(warning) {
-		o.warn(warning)
-	}
-}
-
 // printMesosAway says how old the state of a job is, if the scheduler has no master.
 func printMesosAway(o *output, j *api.Job) {
 	if j.MesosAwaySince != nil {

@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
-	"net"
 	"net/http"
 	"time"
 
@@ -55,8 +53,10 @@ func (w *eventWatch) next(ctx context.Context, maxWait time.Duration) (e *api.Ev
 		return nil, false, nil
 	case errors.As(err, &p) && p.Status == http.StatusGone:
 		w.events.Close()
-		w.events, err = w.client.Events(ctx, w.filter)
-		return nil, true, err
+		return nil, true, w.client.Outlast(ctx, func() (err error) {
+			w.events, err = w.client.Events(ctx, w.filter)
+			return err
+		})
 	}
 	return nil, false, err
 }
@@ -75,10 +75,4 @@ func explainTimeout(err error, ctx context.Context, format string, args ...any) 
 		return timeoutf(format, args...)
 	}
 	return err
-}
-
-// isUnavailable reports whether err means that no scheduler responded, or only one that is still loading its journal.
-func isUnavailable(err error) bool {
-	var network net.Error // for a connection that was lost during a response
-	return errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &network) || exitCode(err) == codeUnavailable
 }

@@ -39,6 +39,7 @@ func (s *Server) addEditPages() {
 			Basis: e.basis().String(),
 		}, err
 	})
+	s.addOutcomePage()
 	s.router.HandleFunc(jobRoute+"/edit", s.handleEdit).Methods(http.MethodPost)
 }
 
@@ -100,7 +101,7 @@ func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 		if len(deploy.Warnings) > 0 {
 			v.setNote(w, "Warning: "+strings.Join(deploy.Warnings, "; "))
 		}
-		http.Redirect(w, r, pathOf("ui/jobs", v.job(), "deploys", deploy.Number), http.StatusSeeOther)
+		http.Redirect(w, r, outcomePath(v.job(), deploy.Outcome), http.StatusSeeOther)
 		return
 	}
 	if err != nil && !errors.As(err, &p.Problem) {

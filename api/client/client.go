@@ -72,8 +72,8 @@ func WithStaleReads(allow bool) Option { return func(c *Client) { c.allowStale =
 // WithUserAgent sets the User-Agent. The default is perigee-client.
 func WithUserAgent(agent string) Option { return func(c *Client) { c.userAgent = agent } }
 
-// WithLost sets a function to call when the stream of FollowDeploy or FollowEndpoints is lost and an
-// attempt to reconnect fails. It may be called concurrently.
+// WithLost sets a function to call when a wait or a stream has lost the scheduler, and an attempt to
+// reconnect fails. It may be called concurrently.
 func WithLost(lost func(error)) Option { return func(c *Client) { c.onLost = lost } }
 
 // WithText sets a function that rewrites all strings in responses, except in specs and output paths,

@@ -32,7 +32,7 @@ func (c *Client) write(ctx context.Context, r request, o WriteOptions) (*api.Wri
 	return writeAs[api.Written](ctx, c, r, o)
 }
 
-// writeAs performs a write. While it gets a 503 or the connection fails, writeAs retries it under the same idempotency
+// writeAs performs a write. After a transient error, writeAs retries it under the same idempotency
 // key, for up to the client's timeout. Waiting for copies to the mirror does not count toward that.
 func writeAs[T any](ctx context.Context, c *Client, r request, o WriteOptions) (*T, error) {
 	if r.header == nil {
@@ -110,13 +110,12 @@ func (c *Client) writeOnce(ctx context.Context, r request, out any) error {
 	return nil
 }
 
-// isRetryable reports whether a retry may succeed: after a 503, or a transient connection error.
+// isRetryable is like IsTransient, but includes a response that cannot be read.
 func isRetryable(err error) bool {
-	var p *api.Problem
-	if !errors.As(err, &p) {
+	if _, ok := errors.AsType[*api.Problem](err); !ok {
 		return !isTLSMisconfigured(err)
 	}
-	return p.Status == http.StatusServiceUnavailable && len(p.Copying) == 0
+	return IsTransient(err)
 }
 
 // wasNotProcessed reports whether an attempt failed before a leader could look up its idempotency key.
@@ -125,7 +124,8 @@ func wasNotProcessed(err error) bool {
 	if !errors.As(err, &p) {
 		return !httpretry.MayHaveBeenSent(err)
 	}
-	isRefused := isRetryable(p) || p.Status == http.StatusTooManyRequests
+	isUnavailable := p.Status == http.StatusServiceUnavailable && isRetryable(p)
+	isRefused := isUnavailable || p.Status == http.StatusTooManyRequests
 	return isRefused && p.Type != outcomeUnknownType
 }
 

@@ -132,7 +132,8 @@ func TestDeploy_FromABuildWithCurlAndAToken(t *testing.T) {
 		case 3:
 			state = "succeeded"
 		}
-		fmt.Fprintf(w, `{"number": 1, "state": %q}`, state)
+		fmt.Fprintf(w, `{"number": 1, "outcome": {"state": %q, "url": "/v1/jobs/web/prod/shop/outcomes/deploy-1"}}`,
+			state)
 	}))
 	t.Cleanup(scheduler.Close)
 	spec := filepath.Join(t.TempDir(), "spec.json")

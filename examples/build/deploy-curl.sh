@@ -11,7 +11,7 @@ set -euo pipefail
 job=${1:?usage: deploy-curl.sh JOB SPEC}
 spec=${2:?usage: deploy-curl.sh JOB SPEC}
 : "${BUILD_TAG:?names the build}"
-deploys=${PERIGEE_API:-http://127.0.0.1:7300}/v1/jobs/$job/deploys
+api=${PERIGEE_API:-http://127.0.0.1:7300}
 answer=$(mktemp)
 # The token is in a private file, because other users can see the arguments of curl.
 token=$(mktemp)
@@ -40,46 +40,35 @@ send() {
 	exit 1
 }
 
-# field NAME prints the first field of that name in the last response, if there is one.
-field() { { grep -Eo "\"$1\": *(\"[^\"]*|[^\",}]*)" "$answer" || true; } | head -n 1 | sed 's/^[^:]*: *"\{0,1\}//'; }
+# field NAME prints the first field of that name on the standard input, if there is one.
+field() {
+	{ grep -Eo "\"$1\": *(\"([^\"\\]|\\\\.)*|[^\",}]*)" || true; } | sed -n '1s/^[^:]*: *"\{0,1\}//p'
+}
 
-# scaling prints the state of the job's scaling in the last response, if there is one.
-scaling() { tr -d ' \n' <"$answer" | sed -n 's/.*"scaling":{"state":"\([a-z_]*\)".*/\1/p'; }
+# outcome NAME prints a field of the outcome, which is the last response or the end of it.
+outcome() { tr -d '\n' <"$answer" | sed 's/.*"outcome": *{//' | field "$1"; }
 
 # render prints a list of specs, and the API takes one.
 object=$(sed '1s/^\[//; $s/]$//' "$spec")
 
 # The idempotency key makes retries safe: the request is executed only once. It has the job, since
 # a build may deploy several.
-send -X POST "$deploys" -H 'Content-Type: application/json' -H "Idempotency-Key: $BUILD_TAG-$job" \
+send -X POST "$api/v1/jobs/$job/deploys" -H 'Content-Type: application/json' -H "Idempotency-Key: $BUILD_TAG-$job" \
 	-d "{\"spec\": $object, \"author\": \"jenkins\", \"message\": \"$BUILD_TAG\"}"
-number=$(field number)
+number=$(field number <"$answer")
 echo "deploy $number of $job, for $BUILD_TAG"
 
-# A spec that changes at most the number of instances starts no deploy. The job has its outcome.
-if [ "$(field state)" = succeeded ] && [ -n "$(scaling)" ]; then
-	while [ "$(scaling)" = in_progress ]; do
-		sleep 2
-		send "${deploys%/deploys}"
-	done
-	state=$(scaling)
-	echo "scaling of $job: ${state:-superseded}"
-	[ "$state" = succeeded ]
-	exit
-fi
-
-# The response arrives when the deploy ends, when it pauses after a failure
-# (update.on_failure: pause), or after five minutes.
-state=$(field state)
-while { [ "$state" = in_progress ] || [ "$state" = rolling_back ]; } && [ -z "$(field failed)" ]; do
-	if [ "$(field held)" = first ]; then
-		echo "deploy $number of $job starts when the job is resumed"
-		exit 0
-	fi
-	send "$deploys/$number?wait=5m"
-	state=$(field state)
+# The scheduler decides the outcome, also if the spec needs no deploy. It responds then, or after 30 seconds.
+while [ "$(outcome state)" = in_progress ]; do
+	send "$api$(outcome url)?wait=30s"
 done
-reason=$(field reason)
-[ -n "$reason" ] || reason=$(field failed)
-echo "deploy $number of $job: $state${reason:+: $reason}"
+state=$(outcome state)
+reason=$(outcome reason)
+subject="deploy $number"
+[ -n "$(outcome deploy)" ] || subject=scaling
+if [ "$state" = deferred ]; then
+	echo "$subject of $job starts when the job is resumed"
+	exit 0
+fi
+echo "$subject of $job: $state${reason:+: $reason}"
 [ "$state" = succeeded ]

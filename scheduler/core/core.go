@@ -286,7 +286,7 @@ func (c *Core) reconcileDirty() {
 					c.rollouts.reconcileService(j)
 				}
 				c.tasks.reviewUnreachable(j)
-				c.jobs.evaluateScaling(j)
+				c.jobs.evaluateScalings(j)
 				c.deploys.rollSecrets(j)
 				c.balancers.queueSync(j)
 			case api.KindWorkflow:

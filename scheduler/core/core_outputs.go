@@ -193,6 +193,8 @@ type Result struct {
 	Skipped  []string   `json:"skipped,omitempty"` // webhooks that have changed in the meantime
 	Moves    []api.Move `json:"moves,omitempty"`
 	Instants []int64    `json:"instants,omitempty"` // the ends of a backfill's intervals, Unix seconds
+	// Scaling is the number of the record.Scaling that has the outcome; nil if Deploy has it.
+	Scaling *uint64 `json:"scaling,omitempty"`
 	// How many intervals a backfill has left out.
 	Complete   int `json:"complete,omitempty"`
 	Unfinished int `json:"unfinished,omitempty"`

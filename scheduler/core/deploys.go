@@ -182,7 +182,7 @@ func (ds *deploys) busyError(j *job) *Error {
 
 // putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.
 func (ds *deploys) putUnchanged(j *job, instances *int, op PutJob, actor string) Result {
-	result := unchanged(j)
+	result, from := unchanged(j), j.rec.Instances
 	if instances != nil {
 		result = ds.putInstances(j, uint32(*instances), op, actor)
 	}
@@ -196,7 +196,9 @@ func (ds *deploys) putUnchanged(j *job, instances *int, op PutJob, actor string)
 		}
 		ds.jobs.setResumed(j, actor)
 	}
-	ds.jobs.beginScaling(j, result.Changed, resumes)
+	if j.kind() == api.KindService {
+		result.Scaling = new(ds.jobs.beginScaling(j, from, result.Changed, resumes))
+	}
 	return result
 }
 
@@ -246,9 +248,7 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 		d.rec.From = 0 // no instance has ever run
 	}
 	ds.editJob(j).LastDeploy = d.rec.Number
-	if j.rec.Scaling.GetState().Terminal() {
-		j.rec.Scaling = nil
-	}
+	ds.retireEndedScalings(j)
 	ds.supersedeScaling(j, d)
 	j.deploys = append(j.deploys, d)
 	create(&ds.ledger, &d.entry, record.DeployKey(d.rec.Job, d.rec.Number))

@@ -91,7 +91,7 @@ func (gs *groups) observeMembers(g *deployGroup) []group.Member {
 		if j == nil || j.rec.Removing {
 			continue
 		}
-		m.Scaling = j.rec.Scaling
+		m.Scaling = j.rec.SpecScaling()
 		m.HasSpec = rec.SupersededBy != "" && gs.hasSpecOf(g, i, j)
 		if back := j.deploy(rec.Back); back != nil {
 			m.IsBack = back.runsLike(j.target())

@@ -7,7 +7,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -155,10 +154,13 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 			js.editRollout(r).InstancesAfter = nil // the later request wins
 		}
 	}
+	from, scale := j.rec.Instances, js.setScale
 	if j.autoscale() != nil {
-		return js.overrideAutoscale(j, op, actor), nil
+		scale = js.overrideAutoscale
 	}
-	return js.setScale(j, op, actor), nil
+	result := scale(j, op, actor)
+	result.Scaling = new(js.beginScale(j, from))
+	return result, nil
 }
 
 // admitInstances admits a number of instances for the current spec of a service, and for one that awaits update.before.
@@ -182,8 +184,6 @@ func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 	} else {
 		js.dropTimed(j, timedScale)
 	}
-	warnings := steps.ScaleWarnings(min(int(before), len(j.slots)), op.Instances,
-		func(i int) bool { return j.slots[i].serving() != nil })
 	js.setInstances(j, uint32(op.Instances), actor)
 	if uint32(op.Instances) == before {
 		js.emit(&record.Event{
@@ -191,7 +191,7 @@ func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 			Until: op.Until,
 		})
 	}
-	result.Warnings = append(warnings, js.placer.Warnings(j.target().class.placing)...)
+	result.Warnings = js.placer.Warnings(j.target().class.placing)
 	return result
 }
 

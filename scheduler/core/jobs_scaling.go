@@ -9,72 +9,143 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// A spec that changes at most the number of instances starts no deploy, and clients rely on that. Its outcome is the
-// job's record.Scaling instead, which only observes the instances: it starts, stops and rolls back nothing.
+// A change that starts no deploy has its outcome in a record.Scaling, which only observes the instances: it starts,
+// stops and rolls back nothing. A job has one for its last spec and one for its last scale, since both may be undecided
+// and ask for different things: a spec does not wait for the instances of a temporary scale, nor a scale for a deploy.
 
-// beginScaling makes a service report the outcome of a spec that needed no deploy. Repeating a spec restarts no
-// deadline, and clears no failure.
-func (js *jobs) beginScaling(j *job, hasChanged, resumes bool) {
-	if j.kind() != api.KindService {
-		return
-	}
-	next := &record.Scaling{State: deployInProgress, ProgressAt: js.now, Resumed: resumes}
+// maxPastScalings is how many replaced scalings a job keeps, for clients that have yet to read their outcomes.
+const maxPastScalings = 4
+
+// beginScaling gives a spec that needed no deploy an outcome, and returns its number. from is the number of instances
+// before the spec. Repeating a spec restarts no deadline, and clears no failure.
+func (js *jobs) beginScaling(j *job, from uint32, hasChanged, resumes bool) uint64 {
+	next, last := js.newScaling(j, from), j.rec.Scaling
+	next.Resumed = resumes
 	if d := j.requested().rec; !d.State.Terminal() {
 		next.Deploy = d.Number
 	}
-	last := j.rec.Scaling
-	isRepeated := !hasChanged && next.Deploy == last.GetDeploy() && last.GetState() != deploySuperseded
-	if isRepeated && js.hasCurrentScaling(j) {
-		return
+	isRepeated := !hasChanged && next.Deploy == last.GetDeploy()
+	if isRepeated && js.isCurrent(j, last, j.demandOfSpec(js.now, false)) {
+		return last.Number
+	}
+	if last.GetState() == deployInProgress && from == j.rec.Instances { // its clients wait for the same instances
+		next.Number, next.CreatedAt, next.From = last.Number, last.CreatedAt, last.From
+	} else {
+		js.retireScaling(j, last)
 	}
 	js.editJob(j).Scaling = next
 	js.touch(j)
+	return next.Number
 }
 
-// hasCurrentScaling reports whether a new scaling would say nothing new.
-func (js *jobs) hasCurrentScaling(j *job) bool {
-	if j.isScaling() || j.rec.Paused {
-		return true
+// beginScale is like beginScaling for a request that has only a number of instances.
+func (js *jobs) beginScale(j *job, from uint32) uint64 {
+	last := j.rec.Scale
+	isRepeated := from == j.rec.Instances && from == last.GetTo()
+	if isRepeated && js.isCurrent(j, last, demandOfScale(js.now)) {
+		return last.Number
 	}
-	tally := js.tallyInstances(j, false)
-	return tally.isComplete() && js.describeDamaged(j, tally.damaged) == j.rec.Scaling.GetReason()
+	if spec := j.rec.Scaling; from != j.rec.Instances && spec.IsOpen() && spec.Deploy == 0 {
+		js.endScaling(j, spec, deploySuperseded, j.describeRescale())
+	}
+	next := js.newScaling(j, from)
+	js.retireScaling(j, last)
+	js.editJob(j).Scale = next
+	js.touch(j)
+	return next.Number
 }
 
-// isScaling reports whether the job has a scaling that has yet to succeed. A failed one still can.
-func (j *job) isScaling() bool {
-	state := j.rec.Scaling.GetState()
-	return state == deployInProgress || state == deployFailed
-}
-
-// supersedeScaling ends a scaling for good, because the job moves to the spec of another deploy. One that depends on a
-// deploy ends with that.
-func (s *state) supersedeScaling(j *job, next *deploy) {
-	if j.isScaling() && j.rec.Scaling.Deploy == 0 && next.rec.Digest != j.target().rec.Digest {
-		s.endScaling(j, deploySuperseded, fmt.Sprintf("deploy %d has replaced its spec", next.rec.Number))
+// newScaling numbers scalings from the job's revision on, so that a new job with the same name starts higher.
+func (js *jobs) newScaling(j *job, from uint32) *record.Scaling {
+	number := j.rec.Revision
+	for earlier := range j.rec.Scalings {
+		number = max(number, earlier.Number+1)
+	}
+	return &record.Scaling{
+		Number: number, State: deployInProgress, CreatedAt: js.now, ProgressAt: js.now, From: from, To: j.rec.Instances,
 	}
 }
 
-// evaluateScaling decides the outcome of a job's scaling, if it can.
-func (js *jobs) evaluateScaling(j *job) {
-	if !j.isScaling() || !js.checkScalingDeploy(j) {
+// isCurrent reports whether a new scaling with a demand would say nothing that the last one, which may be nil, does not.
+func (js *jobs) isCurrent(j *job, last *record.Scaling, d demand) bool {
+	if last.GetState() != deploySucceeded {
+		return last.IsOpen()
+	}
+	tally := js.tallyInstances(j, d)
+	return tally.isComplete() && js.describeDamaged(j, tally.damaged) == last.Reason
+}
+
+// retireScaling keeps the outcome of a scaling, which may be nil, that the caller is about to replace.
+func (s *state) retireScaling(j *job, old *record.Scaling) {
+	if old == nil {
 		return
 	}
-	tally := js.tallyInstances(j, j.rec.Scaling.Resumed)
+	if old = s.editScaling(j, old); old.State == deployInProgress {
+		s.endScaling(j, old, deploySuperseded, j.describeRescale())
+	}
+	rec := s.editJob(j)
+	rec.PastScalings = append(rec.PastScalings, old)
+	rec.PastScalings = rec.PastScalings[max(len(rec.PastScalings)-maxPastScalings, 0):]
+}
+
+// retireEndedScalings makes way for a deploy, whose outcome is newer.
+func (s *state) retireEndedScalings(j *job) {
+	if j.rec.Scaling.GetState().Terminal() {
+		s.retireScaling(j, j.rec.Scaling)
+		j.rec.Scaling = nil
+	}
+	if j.rec.Scale.GetState().Terminal() {
+		s.retireScaling(j, j.rec.Scale)
+		j.rec.Scale = nil
+	}
+}
+
+func (j *job) describeRescale() string {
+	return fmt.Sprintf("it was scaled to %d in the meantime", j.rec.Instances)
+}
+
+// isScaling reports whether the job has a scaling that has yet to succeed.
+func (j *job) isScaling() bool { return j.rec.Scaling.IsOpen() || j.rec.Scale.IsOpen() }
+
+// supersedeScaling ends the scaling of a spec for good, because the job moves to the spec of another deploy. One that
+// depends on a deploy ends with that.
+func (s *state) supersedeScaling(j *job, next *deploy) {
+	if rec := j.rec.Scaling; rec.IsOpen() && rec.Deploy == 0 && next.rec.Digest != j.target().rec.Digest {
+		s.endScaling(j, rec, deploySuperseded, fmt.Sprintf("deploy %d has replaced its spec", next.rec.Number))
+	}
+}
+
+// evaluateScalings decides the outcomes of a job's scalings, if it can.
+func (js *jobs) evaluateScalings(j *job) {
+	if j.rec.Scaling.IsOpen() && js.checkScalingDeploy(j) {
+		js.evaluateScaling(j, j.rec.Scaling, j.demandOfSpec(j.rec.Scaling.CreatedAt, j.rec.Scaling.Resumed))
+	}
+	if rec := j.rec.Scale; rec.IsOpen() && rec.To != j.rec.Instances {
+		js.endScaling(j, rec, deploySuperseded, j.describeRescale())
+	} else if rec.IsOpen() {
+		js.evaluateScaling(j, rec, demandOfScale(rec.CreatedAt))
+	}
+}
+
+func (js *jobs) evaluateScaling(j *job, rec *record.Scaling, d demand) {
+	// Damage is no excuse for a change that has removed instances, or has seen the last one go, if nothing serves.
+	d.needsOneReady = rec.From > rec.To || rec.CreatedAt < js.now
+	tally := js.tallyInstances(j, d)
 	switch target := j.target().rec; {
 	case j.rec.Removing:
-		js.endScaling(j, deployFailed, "the job is removed")
-	case j.rec.Paused:
-		js.endScaling(j, deploySucceeded, "")
+		js.endScaling(j, rec, deployFailed, "the job is removed")
 	case tally.isComplete():
-		js.endScaling(j, deploySucceeded, js.describeDamaged(j, tally.damaged))
-	case j.rec.Scaling.State == deployFailed, j.inProgress() != nil:
-		return // it keeps its reason, and a later deploy has its own deadline
-	case target.State == deployFailed:
-		js.endScaling(j, deployFailed, describeDeployEnd(target))
+		js.endScaling(j, rec, deploySucceeded, js.describeDamaged(j, tally.damaged))
+	case rec.State == deployFailed, !d.isScale && j.inProgress() != nil:
+		return // it keeps its reason, and a later deploy of its spec has its own deadline
+	case target.State.Terminal() && target.AwaitsBefore():
+		js.endScaling(j, rec, deployFailed, "no instance starts until update.before has succeeded: deploy it again")
+	case !d.isScale && target.State == deployFailed:
+		js.endScaling(j, rec, deployFailed, describeDeployEnd(target))
 	case tally.failing > tally.tolerated:
-		js.endScaling(j, deployFailed, fmt.Sprintf("%d of %d instances keep failing", tally.failing, j.rec.Instances))
+		js.endScaling(j, rec, deployFailed, fmt.Sprintf("%d of %d instances keep failing", tally.failing, j.rec.Instances))
 	default:
-		js.checkScalingDeadline(j, tally)
+		js.checkScalingDeadline(j, rec, tally)
 	}
 }
 
@@ -90,9 +161,9 @@ func (js *jobs) checkScalingDeploy(j *job) bool {
 		return true
 	}
 	if d.rec.State == deploySuperseded {
-		js.endScaling(j, deploySuperseded, describeDeployEnd(d.rec))
+		js.endScaling(j, j.rec.Scaling, deploySuperseded, describeDeployEnd(d.rec))
 	} else if d.rec.State.Terminal() {
-		js.endScaling(j, deployFailed, describeDeployEnd(d.rec))
+		js.endScaling(j, j.rec.Scaling, deployFailed, describeDeployEnd(d.rec))
 	}
 	return false
 }
@@ -108,43 +179,68 @@ func describeDeployEnd(d *record.Deploy) string {
 }
 
 // checkScalingDeadline fails a scaling if no further instance has become ready for update.deadline.
-func (js *jobs) checkScalingDeadline(j *job, tally instanceTally) {
-	clockWentBack := j.rec.Scaling.ProgressAt > js.now
-	if clockWentBack || tally.ready > int(j.rec.Scaling.MaxReady) {
-		rec := js.editJob(j).Scaling
-		rec.MaxReady, rec.ProgressAt = uint32(tally.ready), js.now
+func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instanceTally) {
+	clockWentBack := rec.ProgressAt > js.now
+	if clockWentBack || tally.ready > int(rec.MaxReady) {
+		rec = js.restartScalingDeadline(j, rec)
+		rec.MaxReady = uint32(tally.ready)
 	}
 	if !js.mesos.subscribed {
 		return // checked again on subscription
 	}
 	deadline := j.target().class.spec.Update.Deadline
-	isHalfOver := js.now >= js.startOf(j.scalingDeadline())+deadline.Millis()/2
-	if isHalfOver && (js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines()) {
-		js.editJob(j).Scaling.ProgressAt = js.now
+	elapsed := js.now - js.startOf(j.scalingDeadline(rec))
+	isHeld := elapsed >= deadline.Millis()/2 &&
+		(js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines() || j.beforeRollout() != nil)
+	isExcused := elapsed >= deadline.Millis() && js.rollouts.excusesDelay(j)
+	if isHeld || isExcused {
+		rec = js.restartScalingDeadline(j, rec)
 	}
-	if due := js.startOf(j.scalingDeadline()) + deadline.Millis(); due > js.now {
-		if w := js.nextStopwatch(j.scalingDeadline()); w != nil {
-			js.editJob(j).Scaling.Stopwatch = w
+	if due := js.startOf(j.scalingDeadline(rec)) + deadline.Millis(); due > js.now {
+		if w := js.nextStopwatch(j.scalingDeadline(rec)); w != nil {
+			js.editScaling(j, rec).Stopwatch = w
 		}
 		js.touchAt(j, due)
 		return
 	}
-	reason := fmt.Sprintf("no instance became ready within %s: %d of %d are", deadline, tally.ready, j.rec.Instances)
-	if t := tally.example; t != nil {
-		detail := t.rec.CheckFailure()
-		if t.Queued() {
-			detail = js.offers.explainTask(t)
-		}
-		reason += fmt.Sprintf("; instance %d is %s", t.rec.Instance, steps.DescribeTask(j.rec, t.rec, detail))
-	}
-	js.endScaling(j, deployFailed, validText(reason))
+	js.endScaling(j, rec, deployFailed, validText(js.describeMissedDeadline(j, tally, deadline)))
 }
 
-func (s *state) endScaling(j *job, state record.DeployState, reason string) {
-	if j.rec.Scaling.State == state {
+func (js *jobs) describeMissedDeadline(j *job, tally instanceTally, deadline api.Duration) string {
+	t := tally.example
+	if t == nil && tally.starting == 0 && tally.doubt != nil {
+		return describeDoubt(tally.doubt, deadline)
+	}
+	reason := fmt.Sprintf("no instance became ready within %s: %d of %d are", deadline, tally.ready, j.rec.Instances)
+	if t == nil {
+		return reason
+	}
+	detail := t.rec.CheckFailure()
+	if t.Queued() {
+		detail = js.offers.explainTask(t)
+	}
+	return reason + fmt.Sprintf("; instance %d is %s", t.rec.Instance, steps.DescribeTask(j.rec, t.rec, detail))
+}
+
+func (s *state) restartScalingDeadline(j *job, rec *record.Scaling) *record.Scaling {
+	rec = s.editScaling(j, rec)
+	rec.ProgressAt = s.now
+	return rec
+}
+
+// editScaling returns the job's scaling or scale for editing. Editing a job may copy it, so rec only says which.
+func (s *state) editScaling(j *job, rec *record.Scaling) *record.Scaling {
+	if scale := s.editJob(j).Scale; scale != nil && scale.Number == rec.Number {
+		return scale
+	}
+	return j.rec.Scaling
+}
+
+func (s *state) endScaling(j *job, rec *record.Scaling, state record.DeployState, reason string) {
+	if rec.State == state {
 		return
 	}
-	rec := s.editJob(j).Scaling
-	rec.State, rec.Reason = state, reason
+	rec = s.editScaling(j, rec)
+	rec.State, rec.Reason, rec.Stopwatch = state, reason, nil
 	s.touchGroupsOf(j.rec.Key)
 }

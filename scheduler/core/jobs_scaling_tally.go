@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,14 +11,29 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
-// A spec that replaces no task is judged by the instances that it adds, or has never got ready. It names the others.
+// A change that replaces no task is judged by the instances that it adds, or has never got ready. It names the others.
+
+// demand is what such a change asks of the instances.
+type demand struct {
+	since         int64             // when it was requested
+	version       reconcile.Version // that they have to run; None for any
+	isScale       bool              // it has no spec, so it asks for every instance, and deploys are not its concern
+	resumes       bool              // it starts all instances, so none is excused
+	needsOneReady bool              // damaged instances are excused only while another one is ready
+}
+
+func (j *job) demandOfSpec(since int64, resumes bool) demand {
+	return demand{since: since, version: j.target().class.version(), resumes: resumes}
+}
+
+func demandOfScale(since int64) demand { return demand{since: since, isScale: true} }
 
 // maxNamedInstances is how many instances a message names.
 const maxNamedInstances = 3
 
-// instanceTally counts the instances of a service by their state on its current spec.
+// instanceTally counts the instances of a service by their state.
 type instanceTally struct {
-	ready    int
+	ready    int      // and confirmed
 	damaged  []uint32 // see isDamaged
 	failing  int      // crash-looping
 	blocked  int      // per-agent, on a full or unreachable agent
@@ -27,27 +43,51 @@ type instanceTally struct {
 
 	tolerated int   // update.failures
 	example   *task // of the first instance that is failing, blocked or starting; may be nil
+	doubt     *task // see findDoubt
 }
 
-// tallyInstances counts the instances for a spec. One that resumes the job starts them all, so none is excused.
-func (s *state) tallyInstances(j *job, resumes bool) instanceTally {
+// tallyInstances counts the instances for a change. A paused job has none to wait for.
+func (s *state) tallyInstances(j *job, d demand) instanceTally {
 	cl, n := j.target().class, int(j.rec.Instances)
-	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n)}
+	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n), doubt: s.findDoubt(j, d.version, d.since)}
+	if j.rec.Paused {
+		return tally
+	}
 	for position := range n {
 		switch number := j.rec.InstanceAt(position); {
-		case j.isReadyOn(number, cl.version()):
-			tally.ready++
-		case !resumes && s.isDamaged(j, number):
+		case j.isReadyFor(number, d.version):
+			if tally.doubt == nil || s.isConfirmed(j.readyTask(number, d.version)) {
+				tally.ready++
+			}
+		case s.excuses(j, number, d):
 			tally.damaged = append(tally.damaged, number)
 		default:
-			t, starting := j.slot(number).onVersion(cl.version()), tally.starting
+			t, starting := j.slot(number).newest(), tally.starting
+			if d.version != reconcile.None {
+				t = j.slot(number).onVersion(d.version)
+			}
 			tally.add(t, cl, s.isCrashLooping(t))
 			if tally.starting > starting && s.awaitsMachine(j, number) {
 				tally.away++
 			}
 		}
 	}
+	hasLostAll := tally.ready == 0 && d.needsOneReady
+	keepsSurplus := tally.doubt != nil && s.serves(tally.doubt) // for a remaining instance
+	if len(tally.damaged) > 0 && (hasLostAll || keepsSurplus) {
+		tally.starting++
+		tally.example = cmp.Or(tally.example, j.slot(tally.damaged[0]).newest())
+	}
 	return tally
+}
+
+// excuses reports whether a change does not wait for an instance that is not ready.
+func (s *state) excuses(j *job, number uint32, d demand) bool {
+	if !d.isScale {
+		return !d.resumes && s.isDamaged(j, number)
+	}
+	state := j.slot(number).state()
+	return state.Served != reconcile.None && state.Exit != instance.Paused
 }
 
 // awaitsMachine reports whether an instance waits for a lost machine, or for a drained one that has its volumes.
@@ -80,9 +120,9 @@ func (c *instanceTally) add(t *task, cl *class, isCrashLooping bool) {
 	}
 }
 
-// isComplete reports whether there is no instance left to wait for.
+// isComplete reports whether there is nothing left to wait for.
 func (c instanceTally) isComplete() bool {
-	return c.starting == 0 && c.failing+c.blocked <= c.tolerated
+	return c.starting == 0 && c.failing+c.blocked <= c.tolerated && c.doubt == nil
 }
 
 // isDamaged reports whether an instance is not ready for a reason that the job's spec has nothing to do with: its
@@ -115,7 +155,7 @@ func (j *job) specAsksFor(number uint32) bool {
 	}
 }
 
-// describeDamaged names instances that a spec has not waited for; "" if there are none.
+// describeDamaged names instances that a change has not waited for; "" if there are none.
 func (s *state) describeDamaged(j *job, numbers []uint32) string {
 	if len(numbers) == 0 {
 		return ""
@@ -130,7 +170,7 @@ func (s *state) describeDamaged(j *job, numbers []uint32) string {
 		}
 		return fmt.Sprintf("instance %d is %s", number, steps.DescribeTask(j.rec, t.rec, t.rec.CheckFailure()))
 	})
-	return validText(fmt.Sprintf("%d of %d instances are not ready, regardless of this deploy: %s",
+	return validText(fmt.Sprintf("%d of %d instances are not ready, regardless of this change: %s",
 		len(numbers), j.rec.Instances, details))
 }
 

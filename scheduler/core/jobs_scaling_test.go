@@ -136,7 +136,7 @@ func TestInPlace_NamesUnreadyInstances(t *testing.T) {
 	c.must(c.put("service", frontend, 1, readyCheck, `"owners":["bob"]`, `"instances":2`))
 	d := c.core.jobByKey[frontend].latest().rec
 	require.Equal(t, deploySucceeded, d.State)
-	require.Contains(t, d.Reason, "1 of 2 instances are not ready, regardless of this deploy: "+
+	require.Contains(t, d.Reason, "1 of 2 instances are not ready, regardless of this change: "+
 		"instance 1 is running on a1: its readiness check fails")
 }
 
@@ -152,4 +152,46 @@ func TestScaling_FailsForLackOfRoomBesideALostMachine(t *testing.T) {
 	c.pass(12 * minute)
 	require.Equal(t, deployFailed, c.scaling().State)
 	require.Contains(t, c.scaling().Reason, "insufficient cpus")
+}
+
+func (c scalingCluster) scale() *record.Scaling { return c.jobRecord(scaledJob).Scale }
+
+func TestScale_IgnoresTheCanaryOfAPausedDeploy(t *testing.T) {
+	t.Parallel()
+	const pauses = `"update":{"on_failure":"pause"}`
+	c := newScalingCluster(t, pauses)
+	c.fails = func(deploy uint32) bool { return deploy == 2 }
+	c.submit(c.file(2, pauses, `"env":{"V":"2"}`))
+	c.pass(5 * minute)
+	require.True(t, c.core.jobByKey[scaledJob].rollout.rec.Paused)
+	c.submit(ScaleJob{Job: scaledJob, Instances: 4})
+	require.Equal(t, deployInProgress, c.scale().State)
+	for c.scale().State == deployInProgress {
+		c.pass(1000)
+	}
+	require.Equal(t, deploySucceeded, c.scale().State, c.scale().Reason)
+	require.Len(t, c.ready(scaledJob), 4)
+}
+
+func TestScale_FailsAtItsDeadlineBesideASpecThatSucceeds(t *testing.T) {
+	t.Parallel()
+	c := newScalingCluster(t)
+	c.submit(ScaleJob{Job: scaledJob, Instances: 40, Until: c.core.now + 60*minute})
+	c.submit(c.file(2))
+	c.pass(15 * minute)
+	require.Equal(t, deploySucceeded, c.scaling().State, "the spec has not asked for the temporary instances")
+	require.Equal(t, deployFailed, c.scale().State)
+	require.Contains(t, c.scale().Reason, "within 10m: 30 of 40 are")
+	c.pass(60 * minute)
+	require.Equal(t, deploySuperseded, c.scale().State)
+}
+
+func TestScale_DownToAnUnreadyInstanceFails(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 2, `"update":{"deadline":"15s"}`)
+	c.reportReady(1, false, 0)
+	c.must(ScaleJob{Job: frontend, Instances: 1})
+	c.run(60)
+	require.Equal(t, deployFailed, c.jobRecord(frontend).Scale.State)
+	require.Contains(t, c.jobRecord(frontend).Scale.Reason, "0 of 1 are; instance 0 is running")
 }

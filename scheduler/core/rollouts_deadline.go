@@ -9,7 +9,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// The deadline of a deploy or rollback judges its version. It does not run while only the cluster holds the deploy up.
+// The deadline of a deploy, rollback or scaling judges its version. It does not run while only the cluster holds the
+// change up.
 
 // awaitDeadline reports whether the deadline of a rollout is still ahead, and sets a timer if so.
 func (ro *rollouts) awaitDeadline(r *rollout, step steps.Step) bool {
@@ -98,12 +99,17 @@ func (ro *rollouts) hasFailingTask(j *job) bool {
 	})
 }
 
-// extendDeadline restarts a deadline that has passed while the rollout waited for a drain, a grace period or
-// another system, and reports whether it did.
+// excusesDelay reports whether a change that has reached its deadline waits for a drain, a grace period or another
+// system, and for nothing that is its own fault.
+func (ro *rollouts) excusesDelay(j *job) bool {
+	isExcused := ro.hasEvictedInstance(j) || ro.awaitsGracePeriod(j) || j.rec.DependencyWait != ""
+	return isExcused && !ro.hasFailingTask(j)
+}
+
+// extendDeadline restarts a deadline that has passed, if the delay is excused, and reports whether it did.
 func (ro *rollouts) extendDeadline(r *rollout) bool {
-	isExcused := ro.hasEvictedInstance(r.job) || ro.awaitsGracePeriod(r.job) || r.job.rec.DependencyWait != ""
 	isHeldRollback := r.isRollback() && r.job.rec.DependencyWait != ""
-	if !isHeldRollback && (!isExcused || ro.hasFailingTask(r.job)) {
+	if !isHeldRollback && !ro.excusesDelay(r.job) {
 		return false
 	}
 	ro.restartDeadline(r)
@@ -126,24 +132,38 @@ func (t *task) isOutgoing() bool {
 	return t.stopping() && (wasUpdated || t.class.version() != t.job.target().class.version())
 }
 
+// isInTheWay reports whether a task is outgoing, or was already stopping when a user last asked for its instance.
+func (t *task) isInTheWay() bool {
+	isLeftover := t.stopping() && t.rec.StopAt <= t.job.rec.UpdatedAt && t.job.rec.HasInstance(t.rec.Instance)
+	return isLeftover || t.isOutgoing()
+}
+
 // awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.
 func (ro *rollouts) awaitsGracePeriod(j *job) bool {
 	isInGrace := func(t *task) bool {
-		return t.isOutgoing() && (t.isKillHeld || ro.now <= t.rec.FirstKillAt()+shutdownGrace(t.class.spec))
+		return t.isInTheWay() && (t.isKillHeld || ro.now <= t.rec.FirstKillAt()+shutdownGrace(t.class.spec))
 	}
 	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isInGrace) })
 }
 
-// creditStop restarts the deadline of a rollout once an old task has ended after a long stop. Its instance or its
-// capacity may have held the rollout up.
+// creditStop restarts the deadlines of a job's changes once an old task has ended after a long stop. Its instance or
+// its capacity may have held them up.
 func (ro *rollouts) creditStop(old *task) {
-	r := old.job.inProgress()
-	if r == nil || r.rec.ProgressAt == ro.now || !old.isOutgoing() {
+	j, r := old.job, old.job.inProgress()
+	if r == nil && !j.isScaling() || !old.isInTheWay() {
 		return
 	}
-	isLong := ro.now-old.rec.StopAt >= r.policy.Deadline.Millis()/longStopDivisor
-	if isLong && !ro.hasFailingTask(r.job) {
+	credits := func(d progressDeadline, progressAt int64) bool {
+		isLong := ro.now-old.rec.StopAt >= d.length/longStopDivisor
+		return progressAt != ro.now && isLong && !ro.hasFailingTask(j)
+	}
+	if r != nil && credits(r.deadline(), r.rec.ProgressAt) {
 		ro.editRollout(r).ProgressAt = ro.now
+	}
+	for _, rec := range []*record.Scaling{j.rec.Scaling, j.rec.Scale} {
+		if rec.GetState() == deployInProgress && credits(j.scalingDeadline(rec), rec.ProgressAt) {
+			ro.restartScalingDeadline(j, rec)
+		}
 	}
 }
 
@@ -162,8 +182,7 @@ func (r *rollout) deadline() progressDeadline {
 	return progressDeadline{r.job, steps.LastProgress(r.rec), r.policy.Deadline.Millis(), r.rec.Stopwatch}
 }
 
-func (j *job) scalingDeadline() progressDeadline {
-	rec := j.rec.Scaling
+func (j *job) scalingDeadline(rec *record.Scaling) progressDeadline {
 	return progressDeadline{j, rec.ProgressAt, j.target().class.spec.Update.Deadline.Millis(), rec.Stopwatch}
 }
 

@@ -30,11 +30,11 @@ func (j *job) changesSection(back uint32, section func(*api.Spec) any) bool {
 // deployInPlace ends a deploy that replaces no task, unless it has instances or routes to wait for.
 func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 	const reason = "changed in place: no task is replaced"
-	tally := ds.tallyInstances(j, rec.Resumed)
+	tally := ds.tallyInstances(j, j.demandOfSpec(ds.now, rec.Resumed))
 	switch {
 	case j.awaitsBalancerSettings(rec.Back), ds.awaitsAnnouncement(j, rec):
 		ds.rollouts.beginRollout(j, d, rec)
-	case j.rec.Paused, tally.ready == int(j.rec.Instances):
+	case j.rec.Paused, tally.ready == int(j.rec.Instances) && tally.doubt == nil:
 		ds.succeedImmediately(j, d, reason)
 	case tally.isComplete() && tally.optional == 0:
 		ds.succeedImmediately(j, d, reason+"; "+ds.describeMissing(j, tally))
@@ -71,5 +71,6 @@ func (ro *rollouts) damageNote(r *rollout) string {
 	if !r.deploy.rec.IsInPlace() {
 		return ""
 	}
-	return ro.describeDamaged(r.job, ro.tallyInstances(r.job, r.rec.Resumed).damaged)
+	tally := ro.tallyInstances(r.job, r.job.demandOfSpec(r.deploy.rec.CreatedAt, r.rec.Resumed))
+	return ro.describeDamaged(r.job, tally.damaged)
 }

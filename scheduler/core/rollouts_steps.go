@@ -70,8 +70,10 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	case n == 0 && r.wasScaledByUser(): // a rollback would return volumes to the earlier version
 		ro.endDeploy(r.job, r.deploy, deployFailed, "the service was scaled to 0 before the deploy had finished; "+
 			"each instance keeps its version: scale it up, and deploy again")
-	case n == 0: // nothing runs, so there is nothing to wait for
-		ro.completeStep(r, n, step.Last())
+	case n == 0: // nothing has to start
+		if !step.Last() || ro.checkConfirmation(r, step) {
+			ro.completeStep(r, n, step.Last())
+		}
 	case r.lacksProof(step):
 		ro.failDeploy(r, ro.describeLackOfProof(r, step), ro.diagnoseStep(r, step))
 	case r.job.awaitsBalancerSettings(r.rec.Back):
@@ -79,7 +81,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	case ro.awaitsAnnouncement(r.job, r.rec):
 		ro.checkAnnouncement(r, step)
 	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
-		(!step.Last() || ro.switchTraffic(r, n, step) && !ro.awaitTraffic(r)):
+		(!step.Last() || ro.checkConfirmation(r, step) && ro.switchTraffic(r, n, step) && !ro.awaitTraffic(r)):
 		ro.completeStep(r, n, step.Last())
 	}
 }

@@ -104,7 +104,7 @@ func TestDeploy_LeavesAStopFirstVersionOneInstanceAtATime(t *testing.T) {
 func TestDeploy_NamesAnInstanceThatWasAlreadyMissing(t *testing.T) {
 	c := parallelCluster(t, 1)
 	const fields = `"limits":{"host":1},"update":{"deadline":"15s"}`
-	const note = "1 of 2 instances are not ready, regardless of this deploy: instance 1 is pending"
+	const note = "1 of 2 instances are not ready, regardless of this change: instance 1 is pending"
 	c.must(c.service(frontend, 1, fields, `"instances":2`))
 	missing := c.ready(frontend)[1]
 	c.must(HoldAgents{Hosts: []string{missing.Host}})

@@ -61,9 +61,3 @@ func TestRollback_InProgress(t *testing.T) {
 	require.Contains(t, w.play("deploy "+checkedJob+" cancel"), "is already rolling back to deploy 1")
 	require.Contains(t, w.play("rollback "+checkedJob), `"deploy":2`)
 }
-
-func TestScale_WarnsIfOnlyUnreadyInstancesStay(t *testing.T) {
-	const scale = "scale " + checkedJob + " 1"
-	require.Contains(t, newUnreadyWorld(t, "abcd-000001").play(scale), "leaves 0 of 1 instances ready")
-	require.NotContains(t, newUnreadyWorld(t, "abcd-000002").play(scale), "warnings")
-}

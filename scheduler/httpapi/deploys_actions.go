@@ -26,6 +26,7 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	out := replyToWrite(result, result.Began, api.WrittenDeploy{
 		Deploy:  api.Deploy{Job: result.Job, Number: result.Deploy}, // in case it is gone by now
 		Changed: result.Changed, Created: result.Created, Revision: result.Revision, Warnings: result.Warnings,
+		Outcome: s.outcomeOf(v, result),
 	})
 	if r, d := v.Job(result.Job), v.Deploy(result.Job, result.Deploy); r != nil && d != nil {
 		out.Body.Deploy = s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks)
@@ -33,9 +34,6 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	_, isSpec := op.(core.PutJob)
 	if isSpec && !result.Began {
 		out.Body.Scaling = scalingOf(v.Job(result.Job))
-	}
-	if isSpec && !result.Changed {
-		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, s.unchangedWarnings(v, result.Job))
 	}
 	if scaling := out.Body.Scaling; scaling != nil && scaling.State == api.DeploySucceeded && scaling.Reason != "" {
 		out.Body.Warnings = append(slices.Clip(out.Body.Warnings), scaling.Reason)

@@ -88,7 +88,7 @@ func (s *handlerDeps) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 		e := api.DeployGroupEntry{Job: m.Job, Rollback: m.Rollback, Reason: m.Reason,
 			Created: m.Created && m.Deploy != 0, Removed: m.Removed, SupersededBy: m.SupersededBy}
 		if m.Began {
-			e.Deploy = m.Deploy
+			e.Deploy, e.Scaled = m.Deploy, m.Changed && m.Deploy == 0
 		}
 		if d := v.Deploy(m.Job, e.Deploy); d != nil {
 			e.State = api.DeployState(enumName(deployStates, int32(d.State)))
@@ -143,7 +143,6 @@ func (s groupHandlers) startGroup(
 	if err != nil {
 		return nil, err
 	}
-	before := s.Scheduler.View()
 	out, err := s.writeGroup(ctx, core.PutGroup{
 		Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, DeployPools: pools,
 		BasedOn: body.BasedOn, Unchecked: body.Unchecked,
@@ -151,7 +150,6 @@ func (s groupHandlers) startGroup(
 	if err != nil {
 		return nil, err
 	}
-	out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, s.unscaledWarnings(before, body.Specs))
 	if out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, slices.Concat(warnings...))
 	}

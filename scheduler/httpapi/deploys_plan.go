@@ -60,9 +60,7 @@ func (s *handlerDeps) planOf(
 	if r := planned.Rejection; r == nil || r.Temporary { // otherwise, no deploy will have this digest
 		out.Digest = api.Digest(job.Root().Canonical)
 	}
-	if out.Action == api.PlanNone {
-		out.Warnings = slices.Concat(s.unchangedWarnings(v, job.Key()), out.Warnings)
-	} else {
+	if out.Action != api.PlanNone {
 		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
 	}
 	if planned.Rejection == nil {

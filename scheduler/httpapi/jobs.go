@@ -184,10 +184,9 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	if err != nil {
 		return nil, err
 	}
-	if !out.Body.Changed {
-		warnings = s.unchangedWarnings(s.Scheduler.View(), job.Key())
+	if out.Body.Changed {
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
 	}
-	out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
 	out.Body.Failures = append(out.Body.Failures, s.deployFailures(s.Scheduler.View(), job.Key())...)
 	if out.Replayed != "" {
 		replayOf(ctx, s.Scheduler.View()).correctPut(&out.Body, job.Spec())
@@ -225,11 +224,7 @@ func (s jobHandlers) scale(
 	case *n < 0 || *n > api.MaxInstances:
 		return nil, invalidInput("body.instances", *n, "is %d: it must be from 0 to %d", *n, api.MaxInstances)
 	}
-	out, err := s.executeJobWrite(ctx, core.ScaleJob{
+	return s.executeJobWrite(ctx, core.ScaleJob{
 		Job: in.key(), Instances: *body.Instances, Until: until, IfMatch: in.revision,
 	})
-	if err == nil && !out.Body.Changed {
-		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, s.unchangedWarnings(s.Scheduler.View(), in.key()))
-	}
-	return out, err
 }

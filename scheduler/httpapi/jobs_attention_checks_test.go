@@ -70,6 +70,4 @@ func testJob_NeverReady(t *testing.T) {
 	bubble.Advance(time.Minute)
 	w.awaitDeployEnd(job, 1, api.DeployFailed)
 	require.Equal(t, "failing", read[api.Job](w, "/v1/jobs/"+job).Status)
-	require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/plan", spec+`,"instances":1}`).body,
-		"scaling down leaves 0 of 1 instances ready")
 }

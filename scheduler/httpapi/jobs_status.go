@@ -25,6 +25,9 @@ func (s *handlerDeps) deployFailures(v *engine.View, jobs ...string) []string {
 	all := []string{}
 	for _, key := range jobs {
 		r := v.Job(key)
+		if scaling := r.GetScaling(); scaling != nil && scaling.State != record.DeployState_DEPLOY_STATE_FAILED {
+			continue
+		}
 		if failure := cmp.Or(s.deployFailure(v, r), scalingFailure(r)); failure != "" {
 			all = append(all, failure)
 		}
@@ -68,15 +71,6 @@ func unconfirmedTasks(v *engine.View, job string) (all []api.UnconfirmedTask) {
 		return true
 	})
 	return all
-}
-
-// scalingOf returns nil if the job has no scaling, or is nil.
-func scalingOf(r *record.Job) *api.Scaling {
-	rec := r.GetScaling()
-	if rec == nil {
-		return nil
-	}
-	return &api.Scaling{State: api.DeployState(enumName(deployStates, int32(rec.State))), Reason: rec.Reason}
 }
 
 // runState returns the state of a live run, and its reason. Core keeps the runs beyond max_running active, so that they

@@ -61,13 +61,18 @@ func (s *handlerDeps) dryRun(ctx context.Context, op core.PlanJobs) (*core.Plann
 
 // executeJobWrite performs a write whose whole result is an api.Written.
 func (s *handlerDeps) executeJobWrite(ctx context.Context, op core.Op) (*opResponse[api.Written], error) {
-	result, _, err := s.execute(ctx, op)
+	result, v, err := s.execute(ctx, op)
 	if err != nil {
 		return nil, err
 	}
+	var outcome api.Outcome
+	switch op.(type) {
+	case core.PutJob, core.ScaleJob:
+		outcome = s.outcomeOf(v, result)
+	}
 	return replyToWrite(result, result.Created, api.Written{
 		Job: result.Job, Revision: result.Revision, Deploy: result.Deploy, Created: result.Created,
-		Changed: result.Changed, Runs: result.Runs, Task: result.Task, Warnings: result.Warnings,
+		Changed: result.Changed, Runs: result.Runs, Task: result.Task, Warnings: result.Warnings, Outcome: outcome,
 	}), nil
 }
 

@@ -91,6 +91,9 @@ func (r replay) correctDeploy(out *api.WrittenDeploy, op core.Op, began bool) {
 		if own == nil {
 			out.Deploy = deployOf(r.current(out.Job))
 		}
+		if own == nil && out.Scaling == nil {
+			out.Outcome = out.AsOutcome()
+		}
 		return
 	}
 	if showsFailure := own != nil && began && out.State != api.DeploySucceeded; showsFailure {
@@ -104,12 +107,18 @@ func (r replay) correctDeploy(out *api.WrittenDeploy, op core.Op, began bool) {
 	out.Reason = replayPrefix + difference
 	out.Failures = []string{out.Reason}
 	out.Scaling = nil
+	out.Outcome = out.AsOutcome()
 }
 
 // correctPut updates the repeated response to a PUT of a job.
 func (r replay) correctPut(out *api.Written, spec *api.Spec) {
-	if difference := r.difference(out.Job, r.deploy(out.Job, out.Deploy), spec); difference != "" {
+	own := r.deploy(out.Job, out.Deploy)
+	if difference := r.difference(out.Job, own, spec); difference != "" {
 		out.Failures = append(out.Failures, replayPrefix+difference)
+		out.Outcome.State, out.Outcome.Reason = api.OutcomeSuperseded, replayPrefix+difference
+	} else if own == nil {
+		current := deployOf(r.current(out.Job))
+		out.Outcome = current.AsOutcome()
 	}
 }
 

@@ -67,7 +67,7 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 		}
 	}
 	if withSpec && j.Kind == api.KindService {
-		j.Scale = scaleStatusOf(v, r, &j)
+		j.Scale = s.scaleStatusOf(v, r)
 	}
 	if latest != nil {
 		d := s.apiDeploy(v, latest, r, tasks)

@@ -99,8 +99,7 @@ func (r routes) deploys() {
 			"because the spec equals the current one (`changed` is false) or only the number of instances " +
 			"differs; 409 if another deploy is in progress and `replace` is false. The problem has that deploy " +
 			"in `deploy`.\n\n" +
-			"A build should fail if the response lists `failures`: the job has this spec, and is not ready. " +
-			"If `scaling` is in progress, poll the job until its `scaling` has succeeded or failed. " +
+			"`outcome` says whether the change has worked: while it is `in_progress`, read its `url` with `wait`. " +
 			"The deploy of a paused service waits until the job is resumed, and then starts " +
 			"all instances at once. A request that is repeated with its idempotency key returns the same " +
 			"deploy in its current state.",
@@ -118,6 +117,12 @@ func (r routes) deploys() {
 			"stands for the job's current deploy.",
 		perm: reader(ofJob), extraStatuses: []int{http.StatusNotModified},
 		headers: headerDocs{etag: "Tag of the deploy's progress, for If-None-Match"}}, deploys.getDeploy)
+	read(r, operation{id: "get-outcome", route: "GET " + jobPath + "/outcomes/{outcome}",
+		summary: "Get the outcome of a change, or wait for it",
+		description: "The response to a deploy, a rollback, a bounce or a scale has this path in `outcome.url`, " +
+			"also if it has changed nothing. With `wait`, the response comes when the state is no longer " +
+			"`in_progress`, or when the time is up.",
+		perm: reader(ofJob)}, deploys.getOutcome)
 	read(r, operation{id: "follow-deploy", route: "GET " + deployPath + "/events",
 		summary: "Stream a deploy's progress, as server-sent events",
 		description: "The data of each event is a `Deploy` without its spec. There are at most 5 events a " +

@@ -1227,11 +1227,13 @@ type Job struct {
 	StopWaitSince int64    `protobuf:"varint,230,opt,name=stop_wait_since,proto3" json:"stop_wait_since,omitempty"` // since when stop_wait has been set
 	Misplaced     string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"`               // why an instance that cannot move is not where its spec wants it; "" if all are
 	// Set for the temporary job of a one-off task.
-	Volume            string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`            // ID
-	OneOff            string       `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`          // api.OneOff
-	Attention         []string     `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`     // each api.AttentionReason that an event has raised, and none has resolved
-	Autoscaling       *Autoscaling `protobuf:"bytes,120,opt,name=autoscaling,proto3" json:"autoscaling,omitempty"` // set while the current deploy has autoscale
-	Scaling           *Scaling     `protobuf:"bytes,121,opt,name=scaling,proto3" json:"scaling,omitempty"`
+	Volume            string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`                                 // ID
+	OneOff            string       `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`                               // api.OneOff
+	Attention         []string     `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`                          // each api.AttentionReason that an event has raised, and none has resolved
+	Autoscaling       *Autoscaling `protobuf:"bytes,120,opt,name=autoscaling,proto3" json:"autoscaling,omitempty"`                      // set while the current deploy has autoscale
+	Scaling           *Scaling     `protobuf:"bytes,121,opt,name=scaling,proto3" json:"scaling,omitempty"`                              // of the last spec that needed no deploy
+	Scale             *Scaling     `protobuf:"bytes,127,opt,name=scale,proto3" json:"scale,omitempty"`                                  // of the last request for a number of instances
+	PastScalings      []*Scaling   `protobuf:"bytes,128,rep,name=past_scalings,proto3" json:"past_scalings,omitempty"`                  // the last few that those two have held, oldest first; all have ended
 	DeclaredInstances *uint32      `protobuf:"varint,122,opt,name=declared_instances,proto3,oneof" json:"declared_instances,omitempty"` // in the last spec that was applied, with or without a deploy
 	PermanentScales   uint32       `protobuf:"varint,123,opt,name=permanent_scales,proto3" json:"permanent_scales,omitempty"`           // how many users have requested; see ScaleSnapshot
 	TimedScales       uint32       `protobuf:"varint,124,opt,name=timed_scales,proto3" json:"timed_scales,omitempty"`                   // likewise
@@ -1526,6 +1528,20 @@ func (x *Job) GetAutoscaling() *Autoscaling {
 func (x *Job) GetScaling() *Scaling {
 	if x != nil {
 		return x.Scaling
+	}
+	return nil
+}
+
+func (x *Job) GetScale() *Scaling {
+	if x != nil {
+		return x.Scale
+	}
+	return nil
+}
+
+func (x *Job) GetPastScalings() []*Scaling {
+	if x != nil {
+		return x.PastScalings
 	}
 	return nil
 }
@@ -1993,15 +2009,19 @@ func (x *InstanceNumbers) GetNumbers() []uint32 {
 	return nil
 }
 
-// Scaling is the outcome of the last spec that a service got without a deploy. See api.Scaling.
+// Scaling is the outcome of a change of a service that needs no deploy. See api.Outcome.
 type Scaling struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         DeployState            `protobuf:"varint,1,opt,name=state,proto3,enum=perigee.record.v1.DeployState" json:"state,omitempty"` // in progress, succeeded or failed
+	State         DeployState            `protobuf:"varint,1,opt,name=state,proto3,enum=perigee.record.v1.DeployState" json:"state,omitempty"` // in progress, succeeded, failed or superseded
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                   // why it failed, or which instances it has not waited for
 	MaxReady      uint32                 `protobuf:"varint,3,opt,name=max_ready,proto3" json:"max_ready,omitempty"`                            // the most instances that have been ready together
 	ProgressAt    int64                  `protobuf:"varint,4,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                        // when it began, or max_ready last grew
 	Deploy        uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"`                                  // a deploy of the same spec that was in progress, and has yet to succeed; 0: none
 	Resumed       bool                   `protobuf:"varint,6,opt,name=resumed,proto3" json:"resumed,omitempty"`                                // its spec has resumed the job, so it waits for every instance
+	Number        uint64                 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`                                  // unique in its job
+	CreatedAt     int64                  `protobuf:"varint,8,opt,name=created_at,proto3" json:"created_at,omitempty"`
+	From          uint32                 `protobuf:"varint,9,opt,name=from,proto3" json:"from,omitempty"` // the number of instances before it
+	To            uint32                 `protobuf:"varint,10,opt,name=to,proto3" json:"to,omitempty"`    // and after it
 	Stopwatch     *Stopwatch             `protobuf:"bytes,100,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2077,6 +2097,34 @@ func (x *Scaling) GetResumed() bool {
 		return x.Resumed
 	}
 	return false
+}
+
+func (x *Scaling) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Scaling) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *Scaling) GetFrom() uint32 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Scaling) GetTo() uint32 {
+	if x != nil {
+		return x.To
+	}
+	return 0
 }
 
 func (x *Scaling) GetStopwatch() *Stopwatch {
@@ -6647,7 +6695,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xa8\x10\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\x9d\x11\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -6689,7 +6737,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aone_off\x18[ \x01(\tR\aone_off\x12\x1c\n" +
 	"\tattention\x18n \x03(\tR\tattention\x12@\n" +
 	"\vautoscaling\x18x \x01(\v2\x1e.perigee.record.v1.AutoscalingR\vautoscaling\x124\n" +
-	"\ascaling\x18y \x01(\v2\x1a.perigee.record.v1.ScalingR\ascaling\x123\n" +
+	"\ascaling\x18y \x01(\v2\x1a.perigee.record.v1.ScalingR\ascaling\x120\n" +
+	"\x05scale\x18\x7f \x01(\v2\x1a.perigee.record.v1.ScalingR\x05scale\x12A\n" +
+	"\rpast_scalings\x18\x80\x01 \x03(\v2\x1a.perigee.record.v1.ScalingR\rpast_scalings\x123\n" +
 	"\x12declared_instances\x18z \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
 	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
 	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
@@ -6741,14 +6791,21 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tkept_name\x18\x04 \x01(\tR\tkept_name\x12\"\n" +
 	"\fkept_version\x18\x05 \x01(\rR\fkept_version\"+\n" +
 	"\x0fInstanceNumbers\x12\x18\n" +
-	"\anumbers\x18\x01 \x03(\rR\anumbers\"\x85\x02\n" +
+	"\anumbers\x18\x01 \x03(\rR\anumbers\"\xe1\x02\n" +
 	"\aScaling\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
 	"\tmax_ready\x18\x03 \x01(\rR\tmax_ready\x12 \n" +
 	"\vprogress_at\x18\x04 \x01(\x03R\vprogress_at\x12\x16\n" +
 	"\x06deploy\x18\x05 \x01(\rR\x06deploy\x12\x18\n" +
-	"\aresumed\x18\x06 \x01(\bR\aresumed\x12:\n" +
+	"\aresumed\x18\x06 \x01(\bR\aresumed\x12\x16\n" +
+	"\x06number\x18\a \x01(\x04R\x06number\x12\x1e\n" +
+	"\n" +
+	"created_at\x18\b \x01(\x03R\n" +
+	"created_at\x12\x12\n" +
+	"\x04from\x18\t \x01(\rR\x04from\x12\x0e\n" +
+	"\x02to\x18\n" +
+	" \x01(\rR\x02to\x12:\n" +
 	"\tstopwatch\x18d \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\"O\n" +
 	"\tStopwatch\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\x03R\x02at\x12\x18\n" +
@@ -7500,72 +7557,74 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	71, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
 	25, // 11: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
 	22, // 12: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	55, // 13: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	18, // 14: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
-	56, // 15: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
-	17, // 16: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
-	2,  // 17: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	23, // 18: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	28, // 19: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 20: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 21: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 22: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 23: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	57, // 24: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	58, // 25: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	59, // 26: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	30, // 27: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	72, // 28: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
-	5,  // 29: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 30: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	60, // 31: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	61, // 32: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 33: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	62, // 34: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	24, // 35: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	23, // 36: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 37: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	33, // 38: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	63, // 39: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	64, // 40: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	24, // 41: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 42: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	65, // 43: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	66, // 44: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	37, // 45: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	42, // 46: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	43, // 47: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	38, // 48: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	36, // 49: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
-	39, // 50: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 51: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	40, // 52: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	41, // 53: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 54: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	44, // 55: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 56: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 57: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	67, // 58: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	53, // 59: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	49, // 60: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 61: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	73, // 62: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	47, // 63: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	49, // 64: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 65: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	52, // 66: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	37, // 67: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	74, // 68: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
-	54, // 69: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	68, // 70: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	21, // 71: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	20, // 72: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	34, // 73: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	74, // [74:74] is the sub-list for method output_type
-	74, // [74:74] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	22, // 13: perigee.record.v1.Job.scale:type_name -> perigee.record.v1.Scaling
+	22, // 14: perigee.record.v1.Job.past_scalings:type_name -> perigee.record.v1.Scaling
+	55, // 15: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	18, // 16: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
+	56, // 17: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	17, // 18: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
+	2,  // 19: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	23, // 20: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	28, // 21: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 22: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 23: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 24: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 25: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	57, // 26: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	58, // 27: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	59, // 28: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	30, // 29: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	72, // 30: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
+	5,  // 31: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 32: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	60, // 33: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	61, // 34: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 35: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	62, // 36: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	24, // 37: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	23, // 38: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 39: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	33, // 40: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	63, // 41: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	64, // 42: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	24, // 43: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 44: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	65, // 45: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	66, // 46: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	37, // 47: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	42, // 48: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	43, // 49: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	38, // 50: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	36, // 51: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
+	39, // 52: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 53: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	40, // 54: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	41, // 55: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 56: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	44, // 57: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 58: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	8,  // 59: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	67, // 60: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	53, // 61: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	49, // 62: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 63: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	73, // 64: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	47, // 65: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	49, // 66: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 67: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	52, // 68: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	37, // 69: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	74, // 70: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
+	54, // 71: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	68, // 72: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	21, // 73: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	20, // 74: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	34, // 75: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	76, // [76:76] is the sub-list for method output_type
+	76, // [76:76] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }

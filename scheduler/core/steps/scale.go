@@ -1,35 +1,9 @@
 package steps
 
 import (
-	"fmt"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
-
-// ScaleWarnings warns if scaling stops a ready instance and keeps one that is not ready.
-func ScaleWarnings(from, to int, isReady func(instance int) bool) []string {
-	kept, stopsReady := 0, false
-	for i := range from {
-		switch {
-		case !isReady(i):
-		case i < to:
-			kept++
-		default:
-			stopsReady = true
-		}
-	}
-	if !stopsReady || kept == to {
-		return nil
-	}
-	warning := fmt.Sprintf(
-		"scaling down leaves %d of %d instances ready: the highest instances stop, even if they are the ready ones",
-		kept, to)
-	if kept == 0 {
-		warning += "; during a deploy, the last endpoint may stay until another instance is ready"
-	}
-	return []string{warning}
-}
 
 // KeptInstances returns how many instances a service has once spec is its current one, unless a deploy names the
 // number. The service keeps its instances, except that autoscale has bounds, and that it may have left too few.

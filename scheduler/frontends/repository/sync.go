@@ -185,7 +185,7 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 		return api.SyncRemoved, "removed by hand"
 	}
 	matches := a.matches(j, current)
-	instances, scaling := job.Instances, job.Scaling
+	instances, scaling := job.Instances, job.SpecScaling()
 	if timed := job.TimedScale(); timed != nil { // it ends by itself, and a commit would not end it
 		instances, scaling = timed.Instances, nil
 	}

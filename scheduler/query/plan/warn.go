@@ -28,7 +28,6 @@ func (p *planner) addWarnings() {
 	default:
 		p.warnf("scales down from %d to %d instances: %s immediately",
 			p.currentInstances(), p.desiredInstances(), describeStops(p.desiredInstances(), p.currentInstances()-1))
-		p.checkScaleDown()
 	}
 	if p.Action == api.PlanScale {
 		p.checkCluster()
@@ -100,12 +99,6 @@ func (p *planner) runsAllInstances(deploy uint32) bool {
 		return true
 	})
 	return len(running) >= p.currentInstances()
-}
-
-func (p *planner) checkScaleDown() {
-	ready := p.readyInstances()
-	isReady := func(i int) bool { return ready[i] }
-	p.Warnings = append(p.Warnings, steps.ScaleWarnings(p.currentInstances(), p.desiredInstances(), isReady)...)
 }
 
 func describeStops(first, last int) string {

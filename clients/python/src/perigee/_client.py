@@ -20,13 +20,12 @@ from ._models import (
     DeployRequest,
     Job,
     NewRun,
+    Outcome,
     Run,
     RunPage,
     RunResources,
     RunState,
-    Scaling,
     StartRuns,
-    WrittenDeploy,
 )
 from ._transport import Request, Retry, Transport, log
 from ._values import as_texts
@@ -112,46 +111,14 @@ class Client:
         spec = _single_spec(spec)
         body = DeployRequest(dict(spec), message, supersede)
         request = Request(ops.START_DEPLOY, ops.job_path(spec.get("job", "")), {}, body, idempotency_key)
-        status, deploy = self._transport.call_with_status(request, deadline)
-        _warn(deploy.warnings)
-        if deploy.failures:
-            raise DeployFailed(deploy, "; ".join(deploy.failures))
-        has_begun = status == 201
+        written = self._transport.call(request, deadline)
+        _warn(written.warnings)
+        outcome = written.outcome
+        if outcome.state != "in_progress":
+            return _check_outcome(written, outcome, written.warnings)
         if not wait:
-            return deploy
-        if has_begun or not deploy.finished:
-            return self._wait_for_deploy(deploy.job, deploy.number, deadline)
-        is_scaling = deploy.scaling is not None and deploy.scaling.state == "in_progress"
-        return self._wait_for_instances(deploy, deadline) if deploy.changed or is_scaling else deploy
-
-    def _wait_for_instances(self, deploy: WrittenDeploy, deadline: Deadline) -> Deploy:
-        """Waits for the outcome of a spec that needed no deploy, and for surplus tasks to stop."""
-        name, wanted = deploy.job, deploy.instances
-
-        def is_decided(job: Job, scaling: Scaling) -> bool:
-            if scaling.state in ("failed", "superseded"):
-                raise DeployFailed(deploy, f"{name} is scaled, but {scaling.reason}: `perigee explain {name}` says why")
-            return scaling.state == "succeeded" and job.tasks.placed <= job.instances
-
-        def is_settled(job: Job) -> bool:
-            if job.kind != "service" or job.tasks.ready == job.tasks.placed == job.instances == wanted:
-                return job.scaling is None or is_decided(job, job.scaling)
-            if deploy.changed and job.instances != wanted:
-                raise DeployFailed(deploy, f"{name} was scaled to {job.instances} meanwhile")
-            if deploy.before and deploy.before.state != "succeeded":
-                raise DeployFailed(deploy, f"{name} is scaled, but no instance starts until update.before succeeds")
-            if job.paused and job.tasks.ready < wanted:
-                log.warning("the new instances of %s start when the job is resumed", name)
-                return True
-            if job.scaling:
-                return is_decided(job, job.scaling)
-            if job.tasks.failing and job.tasks.ready < wanted:  # a later deploy has removed the outcome
-                count = f"{job.tasks.failing} of {wanted} instances keep failing"
-                raise DeployFailed(deploy, f"{name} is scaled, but {count}: `perigee explain {name}` says why")
-            return False
-
-        job = self._poll(Request(ops.GET_JOB, ops.job_path(name)), is_settled, deadline, f"the scaling of {name}")
-        return replace(deploy, updated=job.tasks.ready)
+            return written
+        return self._wait_for_outcome(written.job, written.number, outcome.url.rpartition("/")[2], deadline)
 
     def wait_for_deploy(self, job: str, number: int | Deploy, *, timeout: float | None = None) -> Deploy:
         """Waits until a deploy has succeeded, or raises DeployFailed or Timeout.
@@ -161,22 +128,17 @@ class Client:
         if isinstance(number, Deploy):
             _check_job(job, number)
             number = number.number
-        return self._wait_for_deploy(job, number, Deadline(timeout))
+        return self._wait_for_outcome(job, number, f"deploy-{number}", Deadline(timeout))
 
-    def _wait_for_deploy(self, job: str, number: int, deadline: Deadline) -> Deploy:
-        def is_settled(d: Deploy) -> bool:
-            return d.finished or bool(d.rollout and (d.rollout.failed or d.rollout.held == "first"))
-
-        request = Request(ops.GET_DEPLOY, ops.job_path(job, number=str(number)))
-        deploy = self._poll(request, is_settled, deadline, f"deploy {number} of {job}")
-        if deploy.state == "succeeded":
-            return deploy
-        if deploy.finished:
-            raise DeployFailed(deploy, deploy.reason)
-        if deploy.rollout and deploy.rollout.failed:
-            raise DeployFailed(deploy, deploy.rollout.failed)
-        log.warning("deploy %d of %s starts when the job is resumed", number, job)
-        return deploy
+    def _wait_for_outcome(self, job: str, number: int, name: str, deadline: Deadline) -> Deploy:
+        """Waits until the scheduler has decided an outcome. number is the deploy that has the change's spec."""
+        subject = f"deploy {number} of {job}" if name.startswith("deploy-") else f"the change of {job}"
+        request = Request(ops.GET_OUTCOME, ops.job_path(job, outcome=name))
+        outcome = self._poll(request, lambda o: o.state != "in_progress", deadline, subject)
+        request_deploy = Request(ops.GET_DEPLOY, ops.job_path(job, number=str(number)))
+        # A decided outcome is worth one more request, even if the time is up.
+        deploy = self._poll(request_deploy, lambda _: True, Deadline(0) if deadline.has_passed else deadline, subject)
+        return _check_outcome(deploy, outcome)
 
     def get_job(self, job: str) -> Job:
         """Returns a job with its spec."""
@@ -332,6 +294,21 @@ class Client:
             if deadline.has_passed:
                 break
         raise Timeout(f"{subject} has not ended after {deadline.timeout}s; it continues")
+
+
+def _check_outcome(deploy: Deploy, outcome: Outcome, reported: Sequence[str] = ()) -> Deploy:
+    """Returns the deploy of a change that has worked, and otherwise raises DeployFailed."""
+    if outcome.state not in ("succeeded", "deferred"):
+        job = deploy.job
+        reason = f"{job} has this spec, but {outcome.reason}: `perigee explain {job}` says why"
+        if outcome.state == "superseded":
+            reason = f"the change of {job} is superseded: {outcome.reason}"
+        raise DeployFailed(deploy, outcome.reason if outcome.deploy else reason)
+    if outcome.state == "deferred" and outcome.deploy:
+        log.warning("deploy %d of %s starts when the job is resumed", deploy.number, deploy.job)
+    elif not outcome.deploy and outcome.reason and outcome.reason not in reported:
+        log.warning("%s", outcome.reason)
+    return deploy
 
 
 def _single_spec(spec: Mapping[str, Any] | Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:

@@ -9,6 +9,9 @@ from typing import Any, Literal, Optional
 
 RunState = Literal["waiting", "active", "succeeded", "failed", "cancelled", "skipped", "missed"]
 DeployState = Literal["in_progress", "rolling_back", "succeeded", "failed", "rolled_back", "cancelled", "superseded"]
+OutcomeState = Literal[
+    "in_progress", "succeeded", "deferred", "failed", "paused", "rolled_back", "cancelled", "superseded"
+]
 
 
 @dataclass(frozen=True)
@@ -193,11 +196,23 @@ class Scaling:
 
 
 @dataclass(frozen=True)
+class Outcome:
+    """The result of a change of a job, which the scheduler decides."""
+
+    state: OutcomeState
+    url: str
+    reason: str = ""
+    deploy: int = 0
+    """The number of the deploy that decides it, or 0 if only the instances do."""
+
+
+@dataclass(frozen=True)
 class WrittenDeploy(Deploy):
     changed: bool = False
     warnings: list[str] = field(default_factory=list)
     failures: list[str] = field(default_factory=list)
     scaling: Optional[Scaling] = None
+    outcome: Outcome = field(default=Outcome("in_progress", ""), metadata={"required": True})
 
 
 @dataclass(frozen=True)
@@ -208,10 +223,6 @@ class Counts:
     stopping: int
     unreachable: int
     failing: int = 0
-
-    @property
-    def placed(self) -> int:
-        return self.starting + self.running + self.stopping + self.unreachable
 
 
 @dataclass(frozen=True)

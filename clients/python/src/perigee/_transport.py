@@ -119,14 +119,9 @@ class Transport:
         self._index = 0
 
     def call(self, request: Request[T], deadline: Deadline = NEVER, retry: Retry = Retry.PATIENT) -> T:
-        return self.call_with_status(request, deadline, retry)[1]
-
-    def call_with_status(
-        self, request: Request[T], deadline: Deadline = NEVER, retry: Retry = Retry.PATIENT
-    ) -> tuple[int, T]:
-        def read(response: HTTPResponse) -> tuple[int, T]:
+        def read(response: HTTPResponse) -> T:
             with response:
-                return response.status, parse(request, response.read())
+                return parse(request, response.read())
 
         return self.send(request, read, deadline, retry)
 

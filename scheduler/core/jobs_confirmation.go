@@ -1,0 +1,125 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+)
+
+// The success of every change, with or without a deploy, rests only on confirmed tasks, and leaves no surplus task that
+// may serve.
+
+// findDoubt returns a task that keeps a change from succeeding although its instances are ready, or nil. That is a
+// surplus task, or an unconfirmed one that is ready on a version (None for any). since is when the change began.
+func (s *state) findDoubt(j *job, version reconcile.Version, since int64) *task {
+	t := s.findUnconfirmed(j, version)
+	if t == nil {
+		t = s.findSurplus(j, since)
+	}
+	if t != nil && !s.isConfirmed(t) {
+		s.touchAt(j, s.now+pollInterval) // nothing touches the job when an agent reconnects
+	}
+	return t
+}
+
+func (s *state) findUnconfirmed(j *job, version reconcile.Version) *task {
+	if len(s.absent) == 0 && s.cluster.Outage == nil {
+		return nil
+	}
+	for position := range int(j.rec.Instances) {
+		if t := j.readyTask(j.rec.InstanceAt(position), version); t != nil && !s.isConfirmed(t) {
+			return t
+		}
+	}
+	return nil
+}
+
+// findSurplus returns a task of a removed instance that may serve, or nil. No change decides which instances a
+// per-agent service has.
+func (s *state) findSurplus(j *job, since int64) *task {
+	if j.isPerAgent() {
+		return nil
+	}
+	// The old set of a blue-green deploy leaves the endpoints with its success.
+	awaitsSwitch := j.rec.Withheld != 0
+	mayServe := func(t *task) bool {
+		if j.outlastsInstance(t) { // it stops with the end of the deploy
+			return false
+		}
+		if s.isConfirmed(t) {
+			return s.serves(t) && !awaitsSwitch
+		}
+		wasAlreadyLost := t.rec.State == taskUnreachable && t.rec.StateAt < since
+		return !wasAlreadyLost && !t.isWithheld()
+	}
+	for _, slot := range j.slots[min(int(j.rec.Instances), len(j.slots)):] {
+		if i := slices.IndexFunc(slot.live, mayServe); i >= 0 {
+			return slot.live[i]
+		}
+	}
+	return nil
+}
+
+// readyTask returns the ready task of a version of an instance, or nil. For None, it is the one that gets the traffic.
+func (j *job) readyTask(number uint32, version reconcile.Version) *task {
+	if version != reconcile.None {
+		return j.slot(number).ready(version)
+	}
+	return j.slot(number).find(func(t *task) bool { return t.rec.Ready && !t.stopping() && !t.isWithheld() })
+}
+
+// isReadyFor reports whether an instance has a readyTask.
+func (j *job) isReadyFor(number uint32, version reconcile.Version) bool {
+	if version != reconcile.None {
+		return j.isReadyOn(number, version)
+	}
+	_, isSteady := j.steadyOn(number)
+	return isSteady && !j.hasWithheldSet() || j.readyTask(number, version) != nil
+}
+
+// describeWait says what a change waits for, given a task from findDoubt.
+func describeWait(t *task) string {
+	switch {
+	case t.job.rec.HasInstance(t.rec.Instance):
+		return fmt.Sprintf("instance %d is unconfirmed: its agent %s is not connected", t.rec.Instance, t.rec.Host)
+	case t.stopping():
+		return fmt.Sprintf("surplus instance %d may still run: its agent %s is not connected", t.rec.Instance, t.rec.Host)
+	}
+	return fmt.Sprintf("surplus instance %d still serves", t.rec.Instance)
+}
+
+// describeDoubt says why a change has failed, given a task from findDoubt.
+func describeDoubt(t *task, deadline api.Duration) string {
+	return fmt.Sprintf("after %s, %s", deadline, describeWait(t))
+}
+
+// checkConfirmation reports whether a deploy whose last step is complete may succeed, and fails it at its deadline.
+func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
+	t := ro.findDoubt(r.job, r.deploy.class.version(), r.deploy.rec.CreatedAt)
+	if t == nil {
+		return true
+	}
+	isHeld := ro.awaitsEndOfOutage(r.job) && ro.now-r.rec.FirstStableAt >= r.policy.Deadline.Millis()/2
+	if r.rec.Phase != phaseMoving || isHeld { // a bake, a gate or a promotion uses none of the deadline
+		ro.editRollout(r).FirstStableAt = ro.now
+		ro.setPhase(r, phaseMoving)
+	}
+	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) {
+		r.job.stopWait = cmp.Or(r.job.stopWait, describeWait(t))
+		return false
+	}
+	nextStep := "Check the machine, and start its Mesos agent. Then deploy again."
+	if ro.isConfirmed(t) {
+		nextStep = "Find out why the remaining instances do not serve. Then deploy again."
+	}
+	ro.failDeploy(r, describeDoubt(t, r.policy.Deadline), api.Diagnosis{
+		Cause:    "The deploy could not be confirmed: " + describeWait(t) + ".",
+		NextStep: nextStep,
+		Command:  "perigee explain " + r.job.rec.Key,
+	})
+	return false
+}
