@@ -74,6 +74,8 @@ func (t *task) isStoppedVoluntarily() bool {
 	job := t.job.rec
 	_, isShortened := t.rec.KillGrace()
 	isForced := isShortened || t.killUrgent || t.isPastDeadline || t.rec.Infrastructure
+	rollout := t.job.inProgress()
+	isUnchecked := t.rec.UncheckedRestart || rollout != nil && rollout.rec.Unchecked && t.isOutgoing()
 	wantsTraffic := !job.Paused && !job.Removing && job.Instances > 0
-	return wantsTraffic && !isForced && (t.wasRestarted() || t.isOutgoing())
+	return wantsTraffic && !isForced && !isUnchecked && (t.wasRestarted() || t.isOutgoing())
 }

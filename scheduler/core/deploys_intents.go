@@ -166,7 +166,7 @@ func (ds *deploys) submitRollback(j *job, op RollBack, by string) (Result, *Erro
 		return Result{}, err
 	}
 	if op.Unchecked {
-		ds.uncheckRollout(j)
+		ds.rollouts.uncheckRollout(j)
 	}
 	next := ds.nextIntent(key, intent.Rollback, by)
 	if reversesDeploy := r != nil && !result.Began; reversesDeploy {

@@ -83,9 +83,6 @@ func (gs *groups) changeMember(g *deployGroup, action group.Action) {
 			gs.beginRollback(g, fmt.Sprintf("%s could not be deployed: %s", m.Job, err.Detail))
 		}
 	case group.Skip:
-		if g.rec.Unchecked {
-			gs.uncheckRollout(j)
-		}
 		m.Began = true
 		m.Deploy = 0
 		dropSpec(m)
@@ -130,6 +127,9 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 		return putErr
 	}
 	j := gs.jobByKey[m.Job]
+	if g.rec.Unchecked {
+		gs.rollouts.uncheckRollout(j)
+	}
 	m.Began = true
 	m.Changed = m.Changed || result.Changed
 	m.Unchanged = m.Unchanged && !result.Changed

@@ -44,7 +44,7 @@ func (op PutJob) subject(rq *requests) subject {
 func (op PutJob) apply(rq *requests) (Result, *Error) {
 	result, err := rq.deploys.submitJob(op, cmp.Or(op.Author, rq.actor))
 	if err == nil && op.Unchecked {
-		rq.uncheckRollout(rq.jobByKey[op.Job.Key()])
+		rq.rollouts.uncheckRollout(rq.jobByKey[op.Job.Key()])
 	}
 	return result, err
 }

@@ -44,7 +44,7 @@ func (op ReportPreflight) apply(rq *requests) (Result, *Error) {
 // where it would start, or "" for old's own.
 func (sv *services) checkDependencies(old *task, next *class, agent string) reconcile.Verdict {
 	j := old.job
-	if !old.isEstablished() || sv.isUnchecked(old, next) {
+	if !old.isEstablished() || sv.skipPreflight(old, next) {
 		return reconcile.Verdict{}
 	}
 	stop := sv.needsOf(next, sv.copiesFor(old, next, agent))

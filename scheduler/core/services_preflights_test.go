@@ -137,9 +137,10 @@ func TestRollback_OutlastsALoadBalancerThatRefuses(t *testing.T) {
 
 func TestLastUpstream_StaysUntilAUserInsists(t *testing.T) {
 	for name, insist := range map[string]func(*record.Task) Op{
-		"kill":  func(t *record.Task) Op { return KillTask{Task: t.Id} },
-		"pause": func(*record.Task) Op { return PauseJob{Job: frontend} },
-		"drain": func(t *record.Task) Op { return HoldAgents{Hosts: []string{t.Host}, Drain: true, DrainTimeout: 1000} },
+		"kill":              func(t *record.Task) Op { return KillTask{Task: t.Id} },
+		"unchecked restart": func(*record.Task) Op { return RestartInstance{Job: frontend, Unchecked: true} },
+		"pause":             func(*record.Task) Op { return PauseJob{Job: frontend} },
+		"drain":             func(t *record.Task) Op { return HoldAgents{Hosts: []string{t.Host}, Drain: true, DrainTimeout: 1000} },
 	} {
 		c := withOtherSystems(newStorageCluster(t, 1).cluster)
 		c.submit(c.service(frontend, 1, behindBalancer, `"update":{"stop_first":true}`))

@@ -5,24 +5,11 @@ import "fmt"
 // A user may let a stop go without its preflight. That is recorded with the rollout, restart or drain, and ends with
 // it.
 
-// uncheckRollout lets the remaining stops of a job's rollout, if it has one, go without a preflight.
-func (s *state) uncheckRollout(j *job) (changed bool) {
-	if j == nil { // a delayed write may have found it removed
-		return false
-	}
-	r := j.inProgress()
-	if r == nil || r.rec.Unchecked {
-		return false
-	}
-	s.editRollout(r).Unchecked = true
-	s.touch(j)
-	return true
-}
-
-// uncheckPendingStop does the same for the task of an instance that is already marked for replacement.
+// uncheckPendingStop lets the task of an instance that is already marked for replacement stop without a preflight.
 func (s *state) uncheckPendingStop(instance *slot) (changed bool) {
 	for _, t := range instance.live {
-		if t.rec.Replace && !t.stopping() && !t.rec.UncheckedRestart {
+		isWaiting := t.rec.Replace && !t.stopping() || t.isKillHeld
+		if isWaiting && !t.rec.UncheckedRestart {
 			s.editTask(t).UncheckedRestart = true
 			s.touch(t.job)
 			changed = true
@@ -43,19 +30,22 @@ func (sv *services) setUncheckedDrain(host string, isUnchecked bool) {
 	sv.uncheckedDrains[host] = true
 }
 
-// isUnchecked reports whether a user has asked that a task stop for a replacement without a preflight.
-func (sv *services) isUnchecked(old *task, next *class) bool {
+// skipPreflight reports whether a user has asked that a task stop for a replacement without a preflight.
+func (sv *services) skipPreflight(old *task, next *class) bool {
 	if old.stopsForRollout(next) && old.job.rollout.rec.Unchecked {
 		return true
 	}
-	return old.rec.UncheckedRestart || old.draining && sv.uncheckedDrains[old.rec.Host]
+	if old.draining && sv.uncheckedDrains[old.rec.Host] && !old.rec.UncheckedRestart {
+		sv.editTask(old).UncheckedRestart = true // for holdKill; cancelReplace undoes it
+	}
+	return old.rec.UncheckedRestart
 }
 
 func (t *task) stopsForRollout(next *class) bool {
 	return t.job.inProgress() != nil && t.class.version() != next.version()
 }
 
-// uncheckCommand returns the command that makes isUnchecked true.
+// uncheckCommand returns the command that makes skipPreflight true.
 func uncheckCommand(old *task, next *class) string {
 	switch {
 	case old.stopsForRollout(next):

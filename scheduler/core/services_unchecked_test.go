@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -15,6 +16,9 @@ func TestUnchecked_IsTheWayOutOfEachWait(t *testing.T) {
 		op := c.service(frontend, 3, usingVault, `"update":{"stop_first":true}`)
 		op.Unchecked = unchecked
 		return op
+	}
+	group := func(c *dependentCluster, old *record.Task, unchecked bool) Op {
+		return PutGroup{Jobs: []*admit.Job{deploy(c, old, false).(PutJob).Job}, Unchecked: unchecked}
 	}
 	rollback := func(_ *dependentCluster, _ *record.Task, unchecked bool) Op {
 		return RollBack{Job: frontend, Unchecked: unchecked}
@@ -37,6 +41,7 @@ func TestUnchecked_IsTheWayOutOfEachWait(t *testing.T) {
 	}{
 		"deploy":          {deploy, resume, "perigee resume " + frontend},
 		"repeated deploy": {deploy, deploy, "perigee resume " + frontend},
+		"group":           {group, resume, "perigee resume " + frontend},
 		"rollback":        {rollback, resume, "perigee resume " + frontend},
 		"bounce":          {bounce, resume, "perigee resume " + frontend},
 		"restart":         {restart, restart, "perigee restart " + frontend + "/0"},
@@ -70,5 +75,23 @@ func TestUnchecked_IsTheWayOutOfEachWait(t *testing.T) {
 				require.Equal(t, next.Id, c.ready(frontend)[0].Id)
 			})
 		}
+	}
+}
+
+func TestUnchecked_StopsTheLastUpstreamOfALoadBalancerThatIsDown(t *testing.T) {
+	for name, request := range map[string]func(old *record.Task) Op{
+		"bounce":  func(*record.Task) Op { return Bounce{Job: frontend, Unchecked: true} },
+		"restart": func(*record.Task) Op { return RestartInstance{Job: frontend, Unchecked: true} },
+		"drain":   func(old *record.Task) Op { return HoldAgents{Hosts: []string{old.Host}, Drain: true, Unchecked: true} },
+	} {
+		c := withOtherSystems(newStorageCluster(t, 1).cluster)
+		c.submit(c.service(frontend, 1, behindBalancer, `"update":{"stop_first":true}`))
+		c.elapse(1)
+		old := c.core.taskByID[c.ready(frontend)[0].Id]
+		c.refuses = true
+		c.fail("the load balancer is unavailable")
+		c.submit(request(old.rec))
+		c.elapse(10) // each stop gives the load balancer some time
+		require.False(t, old.live(), name)
 	}
 }

@@ -121,6 +121,7 @@ func TestPreflight_OfStoredSecrets_NeedsTheirKey(t *testing.T) {
 		deploy := core.DeployOf{Job: "shop/prod/api", Number: 1}
 		require.NoError(t, w.server.ProbeSecrets(deploy))
 		file.set(t, secrets.NewKey())
-		require.ErrorContains(t, w.server.ProbeSecrets(deploy), "shop/database cannot be read: it requires the key "+key[:8])
+		require.ErrorContains(t, w.server.ProbeSecrets(deploy),
+			"shop/database cannot be read: it requires the key "+key[:8])
 	})
 }

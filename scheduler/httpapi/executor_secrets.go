@@ -97,24 +97,6 @@ func (s *handlerDeps) addStoredSecrets(
 	return err
 }
 
-// ProbeSecrets returns why this scheduler could not give a new task of a deploy its stored secrets, or its buckets.
-func (s *Server) ProbeSecrets(of core.DeployOf) error {
-	v := s.Scheduler.View()
-	d := v.Deploy(of.Job, of.Number)
-	parsed := s.specs.Get(d)
-	if parsed == nil {
-		return nil
-	}
-	err := s.checkBuckets(&parsed.Spec)
-	if err == nil {
-		err = s.addStoredSecrets(&api.TaskSecrets{Values: map[string][]byte{}}, map[string]uint32{}, v, &parsed.Spec, d)
-	}
-	if err != nil {
-		return errors.New(problemOf(err).Detail)
-	}
-	return nil
-}
-
 // authenticateExecutor returns a live task and its spec, if this scheduler leads and the proof is that of the task.
 func (s probeHandlers) authenticateExecutor(v *engine.View, task, proof string) (*record.Task, *api.Spec, error) {
 	t, key := v.Task(task), core.TaskKey(v.Cluster(), task)
