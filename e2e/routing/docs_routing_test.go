@@ -151,20 +151,25 @@ func TestDocs_Envoy(t *testing.T) {
 	require.NoError(t, err, string(out))
 }
 
-func TestDocs_Traefik(t *testing.T) {
-	traefik := testenv.Program(t, "traefik")
-	w, job := deployStrictShop(t)
-	dir, at := t.TempDir(), testport.Address(w)
+// startTraefik starts Traefik with the documented configuration, and returns its URL. replace changes the routers.
+func startTraefik(w *e2e.World, job string, replace ...string) string {
+	w.Helper()
+	traefik := testenv.Program(w, "traefik")
+	dir, at := w.TempDir(), testport.Address(w)
 	routers, config := filepath.Join(dir, "routers.yaml"), filepath.Join(dir, "traefik.yaml")
 	static := routingConfig(w, "Traefik", "yaml", 0, "http://perigee.example.com:7300", w.URL, "web/prod/*", job,
 		"/etc/traefik/routers.yaml", routers)
 	static += fmt.Sprintf("entryPoints: {web: {address: %q}}\n", at)
-	require.NoError(t, os.WriteFile(config, []byte(static), 0o644))
-	require.NoError(t,
-		os.WriteFile(routers, []byte(routingConfig(w, "Traefik", "yaml", 1, "web_prod_shop_http", e2e.Backend(job))),
-			0o644))
+	require.NoError(w, os.WriteFile(config, []byte(static), 0o644))
+	dynamic := routingConfig(w, "Traefik", "yaml", 1, append(replace, "web_prod_shop_http", e2e.Backend(job))...)
+	require.NoError(w, os.WriteFile(routers, []byte(dynamic), 0o644))
 	startRouter(w, dir, traefik, "--configFile="+config)
-	awaitHost(w, "http://"+at)
+	return "http://" + at
+}
+
+func TestDocs_Traefik(t *testing.T) {
+	w, job := deployStrictShop(t)
+	awaitHost(w, startTraefik(w, job))
 }
 
 // TestDocs_Prometheus finds the instances with the documented scrape configuration.

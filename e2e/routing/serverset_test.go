@@ -172,32 +172,43 @@ func TestServerSet_PrometheusFindsInstances(t *testing.T) {
 	}, e2e.Timeout, 50*time.Millisecond, "nothing is left behind")
 }
 
-// While ZooKeeper is down, tasks keep running, and deploys that wait for it say so.
+// While ZooKeeper is down, the old tasks keep serving, and deploys say what they wait for.
 func TestServerSet_DeployWaitsForZooKeeper(t *testing.T) {
 	a := startServerSetWorld(t)
-	job, other := a.JobName("waits"), a.JobName("other")
-	waits := e2e.MetricsService + "announce: {serverset: /" + job + ", wait: true}\n"
-	a.Must("deploy", a.JobFile("waits", waits))
-	a.awaitSet(job)
+	files := map[string]string{
+		"rolling":    e2e.MetricsService,
+		"blue-green": e2e.MetricsService + "update: {strategy: blue-green, keep: 0s}\n",
+	}
+	for name, text := range files {
+		a.Must("deploy", a.JobFile(name, text))
+		a.awaitSet(a.JobName(name))
+	}
 
 	a.proxy.Cut(true)
-	a.Must("deploy", a.JobFile("other", e2e.MetricsService)) // does not wait for ZooKeeper
-	a.AwaitReady(other, 2)
-	a.Must("deploy", "--detach", a.JobFile("waits", strings.Replace(waits, "v1", "v2", 1)))
-	a.Await(job, "the deploy says what it waits for", func() bool {
-		r := a.GetDeploy(job, 2).Rollout
-		return r != nil && strings.Contains(r.Waits, "waiting to be announced in ZooKeeper")
-	})
-	require.Equal(t, 2, a.GetJob(job).Tasks.Ready, "the old instances serve")
-	for _, job := range []string{job, other} {
+	for name, wait := range map[string]string{
+		"rolling": "waiting to be announced in ZooKeeper", "blue-green": "ServerSet has yet to be written",
+	} {
+		job := a.JobName(name)
+		old, err := a.Endpoints(a.Ctx, job)
+		require.NoError(t, err)
+		a.Must("deploy", "--detach", a.JobFile(name, strings.Replace(files[name], "v1", "v2", 1)))
+		a.Await(job, "the deploy says what it waits for", func() bool {
+			r := a.GetDeploy(job, 2).Rollout
+			return r != nil && strings.Contains(r.Waits, wait)
+		})
 		a.Await(job, "explain says why", func() bool {
 			return strings.Contains(a.Must("explain", job),
 				"not announced in ZooKeeper as they should be: ZooKeeper "+a.proxy.Address+" is unavailable")
 		})
+		now, err := a.Endpoints(a.Ctx, job)
+		require.NoError(t, err)
+		require.Equal(t, old.Endpoints, now.Endpoints)
 	}
 
 	a.proxy.Restore()
-	a.Await(job, "the deploy succeeds", func() bool { return a.GetDeploy(job, 2).State == api.DeploySucceeded })
-	a.awaitSet(job)
-	a.awaitSet(other)
+	for name := range files {
+		job := a.JobName(name)
+		a.Await(job, "the deploy succeeds", func() bool { return a.GetDeploy(job, 2).State == api.DeploySucceeded })
+		a.awaitSet(job)
+	}
 }

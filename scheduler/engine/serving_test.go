@@ -149,7 +149,7 @@ func TestJobChanges_SetWatched(t *testing.T) {
 		w.subscribe()
 		one, after := 1, api.Duration(30*time.Second)
 		w.do(put(t, api.Spec{Job: "web/prod/hello", Kind: api.KindService, Instances: &one, Ports: []string{"http"},
-			Ready: &api.Ready{After: &after}, Announce: &api.Announce{ServerSet: "/hello", Wait: true}}))
+			Ready: &api.Ready{After: &after}, Announce: &api.Announce{ServerSet: "/hello"}}))
 		o := offer("a")
 		o.Offers[0].Ports = []placement.PortRange{{First: 31000, Last: 31009}}
 		w.deliver(o)

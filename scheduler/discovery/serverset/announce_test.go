@@ -129,20 +129,20 @@ func TestMoveThatWaits_KeepsTheOldSetUntilTheNewOneIsWritten(t *testing.T) {
 	awaitMembers(t, r, chroot+"/"+web, at...)
 
 	for _, unusable := range []string{"/taken", "zk://zk.invalid/zookeeper/reserved"} {
-		c.deploy(web, &api.Announce{ServerSet: unusable, Wait: true}, true)
+		c.deploy(web, &api.Announce{ServerSet: unusable}, true)
 		at = append(at, c.start(web, 1, uint32(len(at)))...)
 		awaitMembers(t, r, chroot+"/"+web, at...)
 		require.EqualValues(t, 1, c.Job(web).Stable, "%s was reported as announced", unusable)
 	}
 
-	moved := c.deploy(web, &api.Announce{ServerSet: "/moved", Wait: true}, true)
+	moved := c.deploy(web, &api.Announce{ServerSet: "/moved"}, true)
 	awaitGone(t, r, chroot+"/"+web)
 	members, _, err := r.Members(chroot + "/moved")
 	require.NoError(t, err)
 	require.Len(t, members, len(at))
 	require.Equal(t, moved, c.Job(web).Stable)
 
-	otherPort := c.deploy(web, &api.Announce{ServerSet: "/moved", Port: "http", Wait: true}, true)
+	otherPort := c.deploy(web, &api.Announce{ServerSet: "/moved", Port: "http"}, true)
 	require.Eventually(t, func() bool { return c.Job(web).Stable == otherPort }, timeout, time.Millisecond,
 		"a change that needs no write is reported too")
 }
@@ -166,7 +166,7 @@ func TestMoveThatWaits_ReplacesInstancesInTheOldSet(t *testing.T) {
 	c.deploy("data/prod/other", &api.Announce{ServerSet: "/taken"}, false)
 	c.start(web, c.deploy(web, nil, false), 0)
 	c.lead(1, o)
-	move := c.deploy(web, &api.Announce{ServerSet: "/taken", Wait: true}, true)
+	move := c.deploy(web, &api.Announce{ServerSet: "/taken"}, true)
 
 	c.change(func() {
 		replacement := c.task(web, move, 0)

@@ -42,7 +42,8 @@ func (w *world) checkScaleDown(t *task) {
 	needsRoom := func(o *task) bool { return o.isActive() && !o.hasProcess() && w.wants(o.Instance) }
 	mayYield := !w.service.hasVolumes && slices.ContainsFunc(w.tasks, needsRoom) && w.requiredAfterScale() > 0
 	isSwitchedAway := w.phase.isBlueGreen && w.job.Stable != t.Deploy
-	if count(w.tasks, (*task).isServing) < w.requiredAfterScale() && !mayYield && !isSwitchedAway {
+	remains := func(o *task) bool { return o.serves || o.wasServing && w.isStoppedFirst(o) } // checkStop judges that
+	if count(w.tasks, remains) < w.requiredAfterScale() && !mayYield && !isSwitchedAway {
 		w.fail(violation{2, "a scale-down stops a serving task although too few instances serve"})
 	}
 }
