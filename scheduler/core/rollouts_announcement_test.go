@@ -158,3 +158,18 @@ func TestAnnouncement_IsNoLongerAwaitedOnceTheJobHasNoServerSet(t *testing.T) {
 	c.run(1)
 	require.Len(t, c.ready(frontend), 1)
 }
+
+func TestAnnouncement_IsCheckedBeforeATaskStopsFirst(t *testing.T) {
+	const stopFirst = `"update":{"stop_first":true}`
+	c := newAnnouncedCluster(t, stopFirst)
+	systems, old := withOtherSystems(c.cluster), c.ready(frontend)
+	systems.fail("ZooKeeper is unavailable")
+	c.submit(c.service(frontend, 2, stopFirst, announcedAt("/old")))
+	c.announce(30)
+	require.True(t, c.isUntouched(old))
+	require.Contains(t, c.jobRecord(frontend).DependencyWait, "ZooKeeper is unavailable")
+
+	systems.result.Failures = nil
+	c.announce(30)
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+}

@@ -25,6 +25,7 @@ func (p *process) announcers() []Component {
 	if err != nil {
 		return []Component{{"announcements", func(context.Context) error { return err }}}
 	}
+	p.announcer = a
 	p.api.Announcements = a
 	p.api.Metrics.MustRegister(announcementMetrics(a)...)
 	return []Component{{"announcements", a.Run}}

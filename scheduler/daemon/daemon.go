@@ -31,6 +31,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/autoscale"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery/balancer"
+	"github.com/perigee-sched/perigee/scheduler/discovery/serverset"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/events/firehose"
 	"github.com/perigee-sched/perigee/scheduler/events/webhook"
@@ -126,6 +127,7 @@ type process struct {
 	mirror       *mirror.Mirror                // nil without one
 	gates        *gate.Runner
 	balancers    *balancer.Runner
+	announcer    *serverset.Announcer
 	preflights   preflightQueues
 	vault        *vault.Vault // nil without one
 	webhooks     *webhook.Runner

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/preflight"
+	"github.com/perigee-sched/perigee/scheduler/discovery/serverset"
 )
 
 const (
@@ -69,7 +70,8 @@ func (p *process) runPreflight(ctx context.Context, request core.Preflight) []pr
 		return p.api.Sources().Preflight(ctx, request)
 	}
 	if err := p.checkSystem(ctx, request); err != nil {
-		return []preflight.Failure{{Problem: err.Error()}}
+		isRefused := request.System == preflight.ServerSet && !errors.Is(err, serverset.ErrUnavailable)
+		return []preflight.Failure{{Problem: err.Error(), IsFault: isRefused}}
 	}
 	return nil
 }
@@ -85,6 +87,8 @@ func (p *process) checkSystem(ctx context.Context, request core.Preflight) error
 		return p.vault.Probe(ctx, request.Job)
 	case preflight.Secrets:
 		return p.api.ProbeSecrets(request.DeployOf)
+	case preflight.ServerSet:
+		return p.announcer.Probe(ctx, request.Job, request.Number)
 	default:
 		return p.balancers.Probe(ctx)
 	}

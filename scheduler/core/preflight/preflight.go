@@ -14,6 +14,7 @@ const (
 	Balancer
 	Artifacts // their servers
 	Secrets   // what the scheduler itself hands out: stored secrets and logins, and grants of buckets
+	ServerSet
 	NumSystems
 )
 
@@ -25,6 +26,8 @@ type Stop struct {
 	Images, Artifacts []string
 	// IsRegistered means that the load balancer sends requests to the task.
 	IsRegistered bool
+	// IsAnnounced means that the task is ready, and that its replacement has to join a ServerSet.
+	IsAnnounced bool
 }
 
 // Needs reports whether the stop must wait for a check of a system.
@@ -38,6 +41,8 @@ func (s Stop) Needs(system System) bool {
 		return len(s.Artifacts) > 0
 	case Secrets:
 		return s.UsesSecrets
+	case ServerSet:
+		return s.IsAnnounced
 	default:
 		return s.UsesBalancer && s.IsRegistered
 	}

@@ -48,6 +48,14 @@ type announceSpec struct {
 // isUsable reports whether instances are announced, and can be. a may be nil.
 func (a *announceSpec) isUsable() bool { return a != nil && a.enabled && a.err == nil }
 
+// problem returns why instances cannot be announced, or nil. a may be nil.
+func (a *announceSpec) problem() error {
+	if a == nil {
+		return nil
+	}
+	return a.err
+}
+
 // maxSpecs bounds the cache. When it is full, it is cleared.
 const maxSpecs = 20_000
 
