@@ -70,7 +70,7 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 		}),
 	}
 	addForFlag(c, &duration, "undo it after this time")
-	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and no others serve")
+	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and the others have stopped")
 	durationVar(c, &timeout, "timeout", 0, "stop waiting after this time")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before scaling a production job to 0")
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {

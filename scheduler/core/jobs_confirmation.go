@@ -64,6 +64,18 @@ func (s *state) findSurplus(j *job, since int64) *task {
 	return nil
 }
 
+// findStoppingSurplus returns a confirmed task of a removed instance that has yet to end, or nil. A scale waits for
+// that, since scripts scale to 0 before they touch what the tasks use.
+func (s *state) findStoppingSurplus(j *job) *task {
+	isEnding := func(t *task) bool { return t.stopping() && s.isConfirmed(t) }
+	for _, slot := range j.slots[min(int(j.rec.Instances), len(j.slots)):] {
+		if i := slices.IndexFunc(slot.live, isEnding); i >= 0 {
+			return slot.live[i]
+		}
+	}
+	return nil
+}
+
 // readyTask returns the ready task of a version of an instance, or nil. For None, it is the one that gets the traffic.
 func (j *job) readyTask(number uint32, version reconcile.Version) *task {
 	if version != reconcile.None {
@@ -82,10 +94,12 @@ func (j *job) isReadyFor(number uint32, version reconcile.Version) bool {
 }
 
 // describeWait says what a change waits for, given a task from findDoubt.
-func describeWait(t *task) string {
+func (s *state) describeWait(t *task) string {
 	switch {
 	case t.job.rec.HasInstance(t.rec.Instance):
 		return fmt.Sprintf("instance %d is unconfirmed: its agent %s is not connected", t.rec.Instance, t.rec.Host)
+	case t.stopping() && s.isConfirmed(t):
+		return fmt.Sprintf("surplus instance %d has not stopped", t.rec.Instance)
 	case t.stopping():
 		return fmt.Sprintf("surplus instance %d may still run: its agent %s is not connected", t.rec.Instance, t.rec.Host)
 	}
@@ -93,8 +107,8 @@ func describeWait(t *task) string {
 }
 
 // describeDoubt says why a change has failed, given a task from findDoubt.
-func describeDoubt(t *task, deadline api.Duration) string {
-	return fmt.Sprintf("after %s, %s", deadline, describeWait(t))
+func (s *state) describeDoubt(t *task, deadline api.Duration) string {
+	return fmt.Sprintf("after %s, %s", deadline, s.describeWait(t))
 }
 
 // checkConfirmation reports whether a deploy whose last step is complete may succeed, and fails it at its deadline.
@@ -109,15 +123,15 @@ func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
 		ro.setPhase(r, phaseMoving)
 	}
 	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) {
-		r.job.stopWait = cmp.Or(r.job.stopWait, describeWait(t))
+		r.job.stopWait = cmp.Or(r.job.stopWait, ro.describeWait(t))
 		return false
 	}
 	nextStep := "Check the machine, and start its Mesos agent. Then deploy again."
 	if ro.isConfirmed(t) {
 		nextStep = "Find out why the remaining instances do not serve. Then deploy again."
 	}
-	ro.failDeploy(r, describeDoubt(t, r.policy.Deadline), api.Diagnosis{
-		Cause:    "The deploy could not be confirmed: " + describeWait(t) + ".",
+	ro.failDeploy(r, ro.describeDoubt(t, r.policy.Deadline), api.Diagnosis{
+		Cause:    "The deploy could not be confirmed: " + ro.describeWait(t) + ".",
 		NextStep: nextStep,
 		Command:  "perigee explain " + r.job.rec.Key,
 	})

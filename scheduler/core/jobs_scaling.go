@@ -192,7 +192,8 @@ func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instance
 	elapsed := js.now - js.startOf(j.scalingDeadline(rec))
 	isHeld := elapsed >= deadline.Millis()/2 &&
 		(js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines() || j.beforeRollout() != nil)
-	isExcused := elapsed >= deadline.Millis() && js.rollouts.excusesDelay(j)
+	awaitsOnlyGrace := tally.starting == 0 && tally.doubt != nil && js.isConfirmed(tally.doubt) && js.isInGrace(tally.doubt)
+	isExcused := elapsed >= deadline.Millis() && (awaitsOnlyGrace || js.rollouts.excusesDelay(j))
 	if isHeld || isExcused {
 		rec = js.restartScalingDeadline(j, rec)
 	}
@@ -209,7 +210,7 @@ func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instance
 func (js *jobs) describeMissedDeadline(j *job, tally instanceTally, deadline api.Duration) string {
 	t := tally.example
 	if t == nil && tally.starting == 0 && tally.doubt != nil {
-		return describeDoubt(tally.doubt, deadline)
+		return js.describeDoubt(tally.doubt, deadline)
 	}
 	reason := fmt.Sprintf("no instance became ready within %s: %d of %d are", deadline, tally.ready, j.rec.Instances)
 	if t == nil {

@@ -50,6 +50,9 @@ type instanceTally struct {
 func (s *state) tallyInstances(j *job, d demand) instanceTally {
 	cl, n := j.target().class, int(j.rec.Instances)
 	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n), doubt: s.findDoubt(j, d.version, d.since)}
+	if tally.doubt == nil && d.isScale {
+		tally.doubt = s.findStoppingSurplus(j)
+	}
 	if j.rec.Paused {
 		return tally
 	}

@@ -140,10 +140,13 @@ func (t *task) isInTheWay() bool {
 
 // awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.
 func (ro *rollouts) awaitsGracePeriod(j *job) bool {
-	isInGrace := func(t *task) bool {
-		return t.isInTheWay() && (t.isKillHeld || ro.now <= t.rec.FirstKillAt()+shutdownGrace(t.class.spec))
-	}
-	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isInGrace) })
+	isAwaited := func(t *task) bool { return t.isInTheWay() && ro.isInGrace(t) }
+	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isAwaited) })
+}
+
+// isInGrace reports whether a task is stopping, and has not used up the time that its spec allows for that.
+func (s *state) isInGrace(t *task) bool {
+	return t.stopping() && (t.isKillHeld || s.now <= t.rec.FirstKillAt()+shutdownGrace(t.class.spec))
 }
 
 // creditStop restarts the deadlines of a job's changes once an old task has ended after a long stop. Its instance or

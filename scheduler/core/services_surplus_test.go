@@ -94,3 +94,17 @@ func TestScaleDown_ASurplusTaskYieldsItsRoom(t *testing.T) {
 	c.run(20)
 	require.Equal(t, []uint32{0}, c.servingInstances(frontend))
 }
+
+func TestScaleDown_AScaleWaitsForTheEndOfSurplusTasksAndASpecDoesNot(t *testing.T) {
+	const slowStop = `"stop":{"drain":"3m"},"update":{"deadline":"1m"}`
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1, slowStop, `"instances":2`))
+	c.must(c.service(frontend, 1, slowStop, `"instances":1`))
+	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scaling.State)
+
+	c.submit(ScaleJob{Job: frontend})
+	c.run(170)
+	require.Equal(t, deployInProgress, c.jobRecord(frontend).Scale.State)
+	c.run(15)
+	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scale.State)
+}

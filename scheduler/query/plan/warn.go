@@ -26,7 +26,7 @@ func (p *planner) addWarnings() {
 	case p.spec.PerAgent, p.old != nil && p.old.PerAgent:
 		p.warnf("%s by the end of the deploy", english.Plural(p.Stops, "instance stops", "instances stop"))
 	default:
-		p.warnf("scales down from %d to %d instances: %s immediately",
+		p.warnf("scales down from %d to %d instances: %s",
 			p.currentInstances(), p.desiredInstances(), describeStops(p.desiredInstances(), p.currentInstances()-1))
 	}
 	if p.Action == api.PlanScale {
