@@ -128,7 +128,7 @@ func startEngine(b *testing.B, services int) (r *benchEngine, running []core.Upd
 	require.NoError(b, err)
 	n, at := endpoints/services, api.Duration(0)
 	for i := range services {
-		s := api.Spec{Job: service(i), Kind: api.KindService, Instances: &n, Command: "./serve",
+		s := api.Spec{Job: benchService(i), Kind: api.KindService, Instances: &n, Command: "./serve",
 			Ports: []string{"http"}, Ready: &api.Ready{After: &at},
 			Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}}
 		job, err := admit.Expand(&s, nil)
@@ -148,7 +148,7 @@ func startEngine(b *testing.B, services int) (r *benchEngine, running []core.Upd
 	return r, running
 }
 
-func service(i int) string { return fmt.Sprintf("web/prod/service-%04d", i) }
+func benchService(i int) string { return fmt.Sprintf("web/prod/service-%04d", i) }
 
 // startAnnouncer starts a ZooKeeper that syncs to disk, and announces the engine's instances there.
 func startAnnouncer(b *testing.B, r *benchEngine, written *times) (*serverset.Announcer, string) {
@@ -285,7 +285,7 @@ func (s *observations) follow(b *testing.B, r *benchEngine, address string, serv
 		first := sync.OnceFunc(watched.Done)
 		parts.Go(func() {
 			for ctx.Err() == nil {
-				members, changed, err := watcher.Members(path.Join("/services", path.Base(service(i))))
+				members, changed, err := watcher.Members(path.Join("/services", path.Base(benchService(i))))
 				if err == nil {
 					s.record(s.read, tasksOf(members)...)
 					first()
