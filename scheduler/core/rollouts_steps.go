@@ -45,7 +45,8 @@ func (ro *rollouts) countStable(r *rollout, step steps.Step) (stable int) {
 			excused = append(excused, number)
 		}
 	}
-	if slices.Sort(excused); !slices.Equal(excused, r.rec.Excused) {
+	slices.Sort(excused)
+	if !slices.Equal(excused, r.rec.Excused) {
 		ro.editRollout(r).Excused = excused
 	}
 	return stable

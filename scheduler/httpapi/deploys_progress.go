@@ -112,7 +112,8 @@ func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record
 		s.route = updated.Route
 		s.rollbackRoute = described.OnVersion(in, g.rollbackGen).Route
 		s.ended = updated.LastEnded(func(t *record.Task) bool { return t.StopAt == 0 })
-		if s.newest, s.old = described.Move(in, g.wantedGen()); s.newest != nil {
+		s.newest, s.old = described.Move(in, g.wantedGen())
+		if s.newest != nil {
 			s.gen = described.Version(s.newest.Deploy)
 		}
 	}
