@@ -37,7 +37,7 @@ var changeClients = map[string]changeClient{
 	"editor": changeWithEditor,
 }
 
-func (w *outcomeWorld) runProgram(ctx context.Context, input []byte, path string, args ...string) (changeResult, error) {
+func (w *outcomeWorld) execute(ctx context.Context, input []byte, path string, args ...string) (changeResult, error) {
 	c := exec.CommandContext(ctx, path, args...)
 	c.Stdin = bytes.NewReader(input)
 	c.Env = append(program.Environment(w.url), "PERIGEE_API="+w.url, "BUILD_TAG=build",
@@ -50,11 +50,11 @@ func (w *outcomeWorld) runProgram(ctx context.Context, input []byte, path string
 }
 
 func changeWithCLI(ctx context.Context, w *outcomeWorld, _ string, spec []byte) (changeResult, error) {
-	return w.runProgram(ctx, spec, built.perigee, "deploy", "-")
+	return w.execute(ctx, spec, built.perigee, "deploy", "-")
 }
 
 func changeWithPython(ctx context.Context, w *outcomeWorld, _ string, spec []byte) (changeResult, error) {
-	return w.runProgram(ctx, spec, w.python, "-c",
+	return w.execute(ctx, spec, w.python, "-c",
 		"import json, perigee, sys; perigee.Client.from_env().deploy(json.load(sys.stdin))")
 }
 
@@ -63,7 +63,7 @@ func changeWithCurl(ctx context.Context, w *outcomeWorld, job string, spec []byt
 	if err := os.WriteFile(file, spec, 0o600); err != nil {
 		return changeResult{}, err
 	}
-	return w.runProgram(ctx, nil, "../../examples/build/deploy-curl.sh", job, file)
+	return w.execute(ctx, nil, "../../examples/build/deploy-curl.sh", job, file)
 }
 
 func changeWithGo(ctx context.Context, w *outcomeWorld, _ string, spec []byte) (changeResult, error) {
@@ -80,7 +80,7 @@ func changeWithGo(ctx context.Context, w *outcomeWorld, _ string, spec []byte) (
 }
 
 func changeWithGit(ctx context.Context, w *outcomeWorld, _ string, spec []byte) (result changeResult, err error) {
-	// Each commit changes the file, so that the repository submits it even if its spec is the same.
+	// The comment gives Git something to commit even if the spec is the same.
 	commit := w.git.Commit("Change", map[string]string{"job.yaml": "# " + program.UniqueName("v") + "\n" + string(spec)})
 	err = pollUntil(outcomeTimeout, func() error {
 		r, err := w.client.CheckRepository(ctx, "shop")

@@ -45,7 +45,7 @@ func outcomeCases() map[string]outcomeCase {
 	var (
 		two           = fields{"instances": 2}
 		newVersion    = fields{"env": fields{"VERSION": "2"}}
-		crashing      = fields{"command": "exit 3"}
+		crashing      = fields{"command": "exit 3", "ready": fields{"after": "1m"}}
 		shortDeadline = fields{"update": fields{"deadline": "4s"}}
 		holdSecond    = func(w *outcomeWorld) { w.setUnready(1) }
 	)
@@ -97,6 +97,9 @@ func TestOutcomes(t *testing.T) {
 			}
 			maps.Copy(w.spec, c.change)
 			for name, result := range w.changeAll(changeClients, c.during) {
+				if name == "git" && c.change == nil {
+					continue // a repository submits only the specs that differ, so it has made no change to report
+				}
 				assert.Equal(t, c.status == 0, result.passed, "%s: %s", name, result.output)
 				assert.Contains(t, result.output, c.reason, name)
 				if name == "cli" {
@@ -154,7 +157,8 @@ func newOutcomeWorld(t *testing.T, isProxied bool) *outcomeWorld {
 	})
 	w.spec = fields{"kind": "service", "instances": 1, "command": "exec sleep 1000000",
 		"resources": fields{"cpus": 0.1, "memory": "32MiB"}, "constraints": []string{"host = " + w.host},
-		"ready": fields{"command": "test ! -e " + w.dir + "/unready-$PERIGEE_INSTANCE", "interval": "1s", "failures": 1}}
+		"ready": fields{"command": fields{"command": "test ! -e " + w.dir + "/unready-$PERIGEE_INSTANCE"},
+			"interval": "1s", "failures": 1}}
 	return w
 }
 
@@ -180,7 +184,9 @@ type observedResult struct {
 
 // changeAll gives all services the world's spec, each through its entry in clients, or else through the Go client. It
 // calls during, which may be nil, meanwhile.
-func (w *outcomeWorld) changeAll(clients map[string]changeClient, during func(*outcomeWorld)) map[string]observedResult {
+func (w *outcomeWorld) changeAll(
+	clients map[string]changeClient, during func(*outcomeWorld),
+) map[string]observedResult {
 	ctx, cancel := context.WithTimeout(w.Context(), outcomeTimeout)
 	var (
 		running sync.WaitGroup
