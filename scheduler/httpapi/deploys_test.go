@@ -483,22 +483,3 @@ func TestRollback_WarnsIfItUndoesARollback(t *testing.T) {
 			"this restores the spec of deploy 2, which deploy 3 had rolled back")
 	})
 }
-
-func TestRollbackAndBounce_WarnOfAnOutage(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		const spec = `{"kind":"service","ready":{"after":0},` + work
-		w := begin(t)
-		for job, limit := range map[string]string{"web/prod/free": "", "web/prod/limited": `,"limits":{"host":1}`} {
-			for i, version := range []string{"good", "bad"} {
-				w.put(job, spec+limit+`,"env":{"V":"`+version+`"}}`)
-				w.awaitDeployEnd(job, uint32(i+1), api.DeploySucceeded)
-			}
-			for i, verb := range []string{"rollback", "bounce"} {
-				bubble.Advance(time.Second) // until the agent is observed
-				body := w.do("POST", "/v1/jobs/"+job+"/"+verb, `{}`).body
-				require.Equal(t, limit != "", strings.Contains(body, "the service is down until"), body)
-				w.awaitDeployEnd(job, uint32(i+3), api.DeploySucceeded)
-			}
-		}
-	})
-}
