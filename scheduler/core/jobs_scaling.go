@@ -66,7 +66,7 @@ func (js *jobs) newScaling(j *job, from uint32) *record.Scaling {
 	}
 }
 
-// isCurrent reports whether a new scaling with a demand would say nothing that the last one, which may be nil, does not.
+// isCurrent reports whether a new scaling with a demand would only repeat the last one, which may be nil.
 func (js *jobs) isCurrent(j *job, last *record.Scaling, d demand) bool {
 	if last.GetState() != deploySucceeded {
 		return last.IsOpen()
@@ -192,7 +192,8 @@ func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instance
 	elapsed := js.now - js.startOf(j.scalingDeadline(rec))
 	isHeld := elapsed >= deadline.Millis()/2 &&
 		(js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines() || j.beforeRollout() != nil)
-	awaitsOnlyGrace := tally.starting == 0 && tally.doubt != nil && js.isConfirmed(tally.doubt) && js.isInGrace(tally.doubt)
+	awaitsOnlyGrace := tally.starting == 0 && tally.doubt != nil &&
+		js.isConfirmed(tally.doubt) && js.isInGrace(tally.doubt)
 	isExcused := elapsed >= deadline.Millis() && (awaitsOnlyGrace || js.rollouts.excusesDelay(j))
 	if isHeld || isExcused {
 		rec = js.restartScalingDeadline(j, rec)
