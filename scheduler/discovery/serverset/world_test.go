@@ -136,7 +136,7 @@ func (c *cluster) deploy(job string, announce *api.Announce, sameTasks bool) uin
 			d.Generation = c.deploys[job][len(c.deploys[job])-1].TaskGeneration()
 		}
 		r.Deploy, r.LastDeploy, r.Stable = n, n, n
-		if waits := announce != nil && announce.Wait; sameTasks && waits {
+		if sameTasks && announce != nil {
 			r.Stable = c.jobs[job].Stable // until it is announced
 		}
 		c.jobs[job] = r
