@@ -13,6 +13,9 @@ import (
 // The success of every change, with or without a deploy, rests only on confirmed tasks, and leaves no surplus task that
 // may serve.
 
+// isVouchedFor reports whether a task is confirmed by a master that the leader can hear.
+func (s *state) isVouchedFor(t *task) bool { return s.mesos.subscribed && s.isConfirmed(t) }
+
 // findDoubt returns a task that keeps a change from succeeding although its instances are ready, or nil. That is a
 // surplus task, or an unconfirmed one that is ready on a version (None for any). since is when the change began.
 func (s *state) findDoubt(j *job, version reconcile.Version, since int64) *task {
@@ -20,18 +23,18 @@ func (s *state) findDoubt(j *job, version reconcile.Version, since int64) *task 
 	if t == nil {
 		t = s.findSurplus(j, since)
 	}
-	if t != nil && !s.isConfirmed(t) {
+	if t != nil && !s.isVouchedFor(t) {
 		s.touchAt(j, s.now+pollInterval) // nothing touches the job when an agent reconnects
 	}
 	return t
 }
 
 func (s *state) findUnconfirmed(j *job, version reconcile.Version) *task {
-	if len(s.absent) == 0 && s.cluster.Outage == nil {
+	if s.mesos.subscribed && len(s.absent) == 0 && s.cluster.Outage == nil {
 		return nil
 	}
 	for position := range int(j.rec.Instances) {
-		if t := j.readyTask(j.rec.InstanceAt(position), version); t != nil && !s.isConfirmed(t) {
+		if t := j.readyTask(j.rec.InstanceAt(position), version); t != nil && !s.isVouchedFor(t) {
 			return t
 		}
 	}
@@ -50,7 +53,7 @@ func (s *state) findSurplus(j *job, since int64) *task {
 		if j.outlastsInstance(t) { // it stops with the end of the deploy
 			return false
 		}
-		if s.isConfirmed(t) {
+		if s.isVouchedFor(t) {
 			return s.serves(t) && !awaitsSwitch
 		}
 		wasAlreadyLost := t.rec.State == taskUnreachable && t.rec.StateAt < since
@@ -67,7 +70,7 @@ func (s *state) findSurplus(j *job, since int64) *task {
 // findStoppingSurplus returns a confirmed task of a removed instance that has yet to end, or nil. A scale waits for
 // that, since scripts scale to 0 before they touch what the tasks use.
 func (s *state) findStoppingSurplus(j *job) *task {
-	isEnding := func(t *task) bool { return t.stopping() && s.isConfirmed(t) }
+	isEnding := func(t *task) bool { return t.stopping() && s.isVouchedFor(t) }
 	for _, slot := range j.slots[min(int(j.rec.Instances), len(j.slots)):] {
 		if i := slices.IndexFunc(slot.live, isEnding); i >= 0 {
 			return slot.live[i]
@@ -96,9 +99,11 @@ func (j *job) isReadyFor(number uint32, version reconcile.Version) bool {
 // describeWait says what a change waits for, given a task from findDoubt.
 func (s *state) describeWait(t *task) string {
 	switch {
+	case !s.mesos.subscribed:
+		return "tasks are unconfirmed: " + NotConnected
 	case t.job.rec.HasInstance(t.rec.Instance):
 		return fmt.Sprintf("instance %d is unconfirmed: its agent %s is not connected", t.rec.Instance, t.rec.Host)
-	case t.stopping() && s.isConfirmed(t):
+	case t.stopping() && s.isVouchedFor(t):
 		return fmt.Sprintf("surplus instance %d has not stopped", t.rec.Instance)
 	case t.stopping():
 		return fmt.Sprintf("surplus instance %d may still run: its agent %s is not connected", t.rec.Instance, t.rec.Host)
@@ -127,7 +132,7 @@ func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
 		return false
 	}
 	nextStep := "Check the machine, and start its Mesos agent. Then deploy again."
-	if ro.isConfirmed(t) {
+	if ro.isVouchedFor(t) {
 		nextStep = "Find out why the remaining instances do not serve. Then deploy again."
 	}
 	ro.failDeploy(r, ro.describeDoubt(t, r.policy.Deadline), api.Diagnosis{

@@ -193,7 +193,7 @@ func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instance
 	isHeld := elapsed >= deadline.Millis()/2 &&
 		(js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines() || j.beforeRollout() != nil)
 	awaitsOnlyGrace := tally.starting == 0 && tally.doubt != nil &&
-		js.isConfirmed(tally.doubt) && js.isInGrace(tally.doubt)
+		js.isVouchedFor(tally.doubt) && js.isInGrace(tally.doubt)
 	isExcused := elapsed >= deadline.Millis() && (awaitsOnlyGrace || js.rollouts.excusesDelay(j))
 	if isHeld || isExcused {
 		rec = js.restartScalingDeadline(j, rec)

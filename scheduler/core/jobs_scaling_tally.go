@@ -59,7 +59,7 @@ func (s *state) tallyInstances(j *job, d demand) instanceTally {
 	for position := range n {
 		switch number := j.rec.InstanceAt(position); {
 		case j.isReadyFor(number, d.version):
-			if tally.doubt == nil || s.isConfirmed(j.readyTask(number, d.version)) {
+			if tally.doubt == nil || s.isVouchedFor(j.readyTask(number, d.version)) {
 				tally.ready++
 			}
 		case s.excuses(j, number, d):

@@ -52,7 +52,7 @@ func (sv *services) countRemaining(j *job, n int, surplus *task) {
 	}
 	snap := &sv.snapshot
 	snap.Required = min(max(j.target().class.spec.Keeps(n), 1), n)
-	for position := 0; position < n && snap.Serving < snap.Required; position++ {
+	for position := 0; sv.mesos.subscribed && position < n && snap.Serving < snap.Required; position++ {
 		if sv.isAvailable(j, j.rec.InstanceAt(position)) {
 			snap.Serving++
 		}
@@ -68,8 +68,8 @@ func (sv *services) countRemaining(j *job, n int, surplus *task) {
 // noteStandIn says why a surplus task keeps running, and how to end that.
 func (sv *services) noteStandIn(t *task) {
 	j := t.job
-	if len(sv.absent) > 0 {
-		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
+	if len(sv.absent) > 0 || !sv.mesos.subscribed {
+		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent or the master returns
 	}
 	if j.stopWait == "" && !sv.snapshot.awaitsList {
 		j.stopWait = fmt.Sprintf("surplus instance %d keeps running, since too few of the remaining instances serve: "+

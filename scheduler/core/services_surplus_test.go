@@ -108,3 +108,20 @@ func TestScaleDown_AScaleWaitsForTheEndOfSurplusTasksAndASpecDoesNot(t *testing.
 	c.run(15)
 	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scale.State)
 }
+
+func TestScaleDown_WaitsForAMaster(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1, `"instances":3`))
+	c.play(Disconnected{})
+	c.submit(c.service(frontend, 1, `"instances":3`))
+	require.Equal(t, deployInProgress, c.jobRecord(frontend).Scaling.State)
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.pass(20 * minute)
+	require.Equal(t, []uint32{0, 1}, c.servingInstances(frontend))
+	require.Equal(t, deployInProgress, c.jobRecord(frontend).Scale.State)
+
+	c.play(Connecting{}, Subscribed{FrameworkID: "f1", Master: "m1:5050"})
+	c.run(30)
+	require.Equal(t, []uint32{0}, c.servingInstances(frontend))
+	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scale.State)
+}

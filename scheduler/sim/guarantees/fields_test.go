@@ -16,6 +16,7 @@ import (
 // irrelevantFields has the fields of a spec that no setting varies, by reason. A section stands for all its fields.
 var irrelevantFields = map[string][]string{
 	"it identifies the service": {"job", "kind"},
+	"it has no effect":          {"announce.wait"},
 	"a service cannot have it": {"auto_memory", "tasks", "dependents", "schedule", "parameters", "retries", "timeout",
 		"max_running", "isolation", "resources.max", "after.job", "after.interval"},
 	"core only passes it on to the executor": {"setup", "entrypoint", "args", "workdir", "init", "hostname", "dns",
