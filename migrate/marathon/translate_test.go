@@ -41,7 +41,7 @@ func TestApps(t *testing.T) {
 		`"args": ["echo", "$$ ${x}"]`: {"command:echo '$$ ${x}'"},
 		`"ports": [80], "requirePorts": true, "env": {"PORT": "1", "a.b": "c", "a=b": "c"}`: {"host:80", "PORT:1,",
 			"marathon.port.0.service:80", "a.b:c", "missing env.a=b"},
-		`"labels": {"HAPROXY_GROUP": "a"}, "healthChecks": [{}]`: {"HAPROXY_0_MODE:http", "drain:5s"},
+		`"labels": {"HAPROXY_GROUP": "a"}, "healthChecks": [{}]`: {"HAPROXY_0_MODE:http"},
 		`"upgradeStrategy": {"minimumHealthCapacity": 0}`:        {"stop_first:true"},
 		`"constraints": [["hostname", "GROUP_BY"], ["@zone", "GROUP_BY"], ["r", "MAX_PER", "2"], ["d", "CLUSTER"],
 			["e", "UNLIKE", "a|b"], ["f", "IS", "1"]]`: {"spread:zone, host", "limits:{r:2}", "near:{shop/prod/a:d}",
