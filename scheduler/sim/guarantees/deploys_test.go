@@ -108,7 +108,8 @@ func deployOwners(w *world) {
 	deployUnchanged(w)
 }
 
-// deployUnchanged submits a file that replaces no task. It must wait only for instances that have never been ready.
+// deployUnchanged submits a file that replaces no task. It must wait only for instances that have never been ready, for
+// unconfirmed tasks, and for surplus ones that may serve.
 func deployUnchanged(w *world) {
 	w.recounted = w.file.version
 	w.deployFile()
@@ -122,7 +123,11 @@ func deployUnchanged(w *world) {
 			return
 		}
 	}
-	if !hasSucceeded {
+	isInDoubt := func(t *task) bool {
+		isSurplus := !w.job.HasInstance(t.Instance) && t.isLaunched()
+		return isSurplus && (t.isServing() || t.isCutOff()) || t.isCutOff() && t.Ready
+	}
+	if !hasSucceeded && count(w.tasks, isInDoubt) == 0 {
 		w.fail(violation{6, "a spec that replaces no task waits for an instance that was already missing"})
 	}
 }
