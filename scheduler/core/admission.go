@@ -174,9 +174,7 @@ func (a *admission) Job(key string) (admit.JobState, bool) {
 	s := admit.JobState{Spec: j.target().class.spec, Instances: j.reservedInstances(), Reserved: j.reserved,
 		Workflow: j.rec.Workflow, Removing: j.rec.Removing, Paused: j.rec.Paused, Signatures: j.target().rec.Signatures,
 		Requirements: j.target().class.unit.Requirements, Record: j.rec}
-	if r := j.activeRollout(); r != nil {
-		s.Deploying = r.deploy.rec.Number
-	}
+	s.Rollout = j.activeRollout().admissionState()
 	if j.upstreams != nil {
 		s.Registered = j.upstreams.service().Service
 	}

@@ -177,7 +177,15 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 // busyError returns the error for a second deploy while one is in progress.
 func (ds *deploys) busyError(j *job) *Error {
 	r := j.inProgress()
-	return ErrorOf(admit.Busy(j.rec.Key, r.deploy.rec.Number, ds.rollouts.describeProgress(r)))
+	return ErrorOf(admit.Busy(j.rec.Key, r.admissionState(), ds.rollouts.describeProgress(r)))
+}
+
+// admissionState returns what admission knows of a rollout, which may be nil.
+func (r *rollout) admissionState() admit.Rollout {
+	if r == nil {
+		return admit.Rollout{}
+	}
+	return admit.Rollout{Deploying: r.deploy.rec.Number, AwaitsServerSet: r.awaitsServerSetBack()}
 }
 
 // putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.

@@ -22,7 +22,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if undo {
 		return ds.reverseRollout(j, j.rollout, op, actor)
 	}
-	if j.activeRollout() != nil && !op.Supersede {
+	if !j.activeRollout().admissionState().MayReplaceDeploy(op.Supersede) {
 		return Result{}, ds.busyError(j)
 	}
 	if err := rejectUnprepared(to); err != nil {

@@ -56,8 +56,10 @@ func (s *state) findSurplus(j *job, since int64) *task {
 		if s.isVouchedFor(t) {
 			return s.serves(t) && !awaitsSwitch
 		}
-		wasAlreadyLost := t.rec.State == taskUnreachable && t.rec.StateAt < since
-		return !wasAlreadyLost && !t.isWithheld()
+		// Perigee never gives some tasks up, and undoing a deploy would not stop them either.
+		isBeyondDeploy := t.class.replaceAfter < 0 && j.inProgress() != nil
+		isExcused := t.rec.State == taskUnreachable && (t.rec.StateAt < since || isBeyondDeploy)
+		return !isExcused && !t.isWithheld()
 	}
 	for _, slot := range j.slots[min(int(j.rec.Instances), len(j.slots)):] {
 		if i := slices.IndexFunc(slot.live, mayServe); i >= 0 {
@@ -116,6 +118,14 @@ func (s *state) describeDoubt(t *task, deadline api.Duration) string {
 	return fmt.Sprintf("after %s, %s", deadline, s.describeWait(t))
 }
 
+// awaitsMesos reports whether a change that is due waits a fifth of its deadline longer, to learn whether a task from
+// findDoubt, which may be nil, is lost. By default Mesos takes as long as the deadline for that, and a lost machine
+// fails no change.
+func (s *state) awaitsMesos(t *task, due int64, deadline api.Duration) bool {
+	isUndecided := t != nil && !s.isVouchedFor(t) && t.rec.State != taskUnreachable
+	return isUndecided && s.now < due+deadline.Millis()/5 // findDoubt has set a timer
+}
+
 // checkConfirmation reports whether a deploy whose last step is complete may succeed, and fails it at its deadline.
 func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
 	t := ro.findDoubt(r.job, r.deploy.class.version(), r.deploy.rec.CreatedAt)
@@ -127,7 +137,8 @@ func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
 		ro.editRollout(r).FirstStableAt = ro.now
 		ro.setPhase(r, phaseMoving)
 	}
-	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) {
+	due := r.policy.FailsAt(r.rec, step, ro.deadlineStart(r))
+	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) || ro.awaitsMesos(t, due, r.policy.Deadline) {
 		r.job.stopWait = cmp.Or(r.job.stopWait, ro.describeWait(t))
 		return false
 	}

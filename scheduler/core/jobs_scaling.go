@@ -198,11 +198,15 @@ func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instance
 	if isHeld || isExcused {
 		rec = js.restartScalingDeadline(j, rec)
 	}
-	if due := js.startOf(j.scalingDeadline(rec)) + deadline.Millis(); due > js.now {
+	due := js.startOf(j.scalingDeadline(rec)) + deadline.Millis()
+	if due > js.now {
 		if w := js.nextStopwatch(j.scalingDeadline(rec)); w != nil {
 			js.editScaling(j, rec).Stopwatch = w
 		}
 		js.touchAt(j, due)
+		return
+	}
+	if tally.starting == 0 && js.awaitsMesos(tally.doubt, due, deadline) {
 		return
 	}
 	js.endScaling(j, rec, deployFailed, validText(js.describeMissedDeadline(j, tally, deadline)))

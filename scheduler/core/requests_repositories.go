@@ -142,7 +142,7 @@ func (s *state) rejectInterruption(actor, job string) *Error {
 	if r == nil || s.repositories[actor] == nil || s.interruptionNote(r) == "" {
 		return nil
 	}
-	err := ErrorOf(admit.Busy(job, r.deploy.rec.Number, ""))
+	err := ErrorOf(admit.Busy(job, r.admissionState(), ""))
 	err.Detail = "update.before of " + job + " is running, and a commit does not interrupt it"
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -52,7 +53,7 @@ func (c *announcedCluster) announce(seconds int) {
 	}
 }
 
-func (c *announcedCluster) isUntouched(tasks []*record.Task) bool {
+func (c *cluster) isUntouched(tasks []*record.Task) bool {
 	for _, t := range tasks {
 		if c.core.taskByID[t.Id].stopping() {
 			return false
@@ -172,4 +173,88 @@ func TestAnnouncement_IsCheckedBeforeATaskStopsFirst(t *testing.T) {
 	systems.result.Failures = nil
 	c.announce(30)
 	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+}
+
+func TestSwitchBack_IsNotReplacedWhileTheServerSetListsTheNewSet(t *testing.T) {
+	c := newAnnouncedCluster(t, bothSets)
+	c.submit(c.service(frontend, 2, bothSets, announcedAt("/old")))
+	c.announce(30)
+	listed := c.ready(frontend)
+	c.unwritable = "/old"
+	c.submit(RollBack{Job: frontend})
+	c.announce(30)
+	next := c.service(frontend, 3, bothSets, announcedAt("/old"))
+	require.Contains(t, c.try(next), "its ServerSet still lists its tasks")
+	c.announce(30)
+	require.True(t, c.isUntouched(listed))
+	c.unwritable = ""
+	c.announce(60)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Len(t, c.core.jobByKey[frontend].slot(0).live, 1)
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestSwitchBack_ToFewerInstancesKeepsAllThatAreListed(t *testing.T) {
+	c := newAnnouncedCluster(t, bothSets)
+	c.submit(c.service(frontend, 2, bothSets, `"instances":5`, announcedAt("/old")))
+	c.announce(30)
+	listed := c.ready(frontend)
+	c.unwritable = "/old"
+	c.submit(RollBack{Job: frontend})
+	c.announce(30)
+	require.True(t, c.isUntouched(listed))
+	c.unwritable = ""
+	c.announce(60)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Len(t, c.core.jobByKey[frontend].slot(0).live, 1)
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestRollback_WaitsForAServerSetThatHasSwitchedAheadOfTheBalancer(t *testing.T) {
+	// The ServerSet has switched; the load balancer has not answered. Then ZooKeeper fails, and the deploy is undone.
+	const lb = `"balancer":{"groups":["main"],"path":"/shop"}`
+	c := newAnnouncedCluster(t, bothSets, lb)
+	respond := c.seen
+	var unanswered []ChangeUpstreams
+	c.seen = func(r Ready) { unanswered = append(unanswered, r.Upstreams...) }
+	c.submit(c.service(frontend, 2, bothSets, lb, announcedAt("/old")))
+	c.announce(20)
+	j := c.core.jobByKey[frontend]
+	require.True(t, j.rollout.rec.Announced)
+	listed := []*record.Task{j.slot(0).onVersion(2).rec}
+	c.unwritable = "/old"
+	c.submit(RollBack{Job: frontend})
+	c.seen = respond
+	c.respond(unanswered[0])
+	c.announce(5)
+	require.True(t, c.isUntouched(listed))
+	c.unwritable = ""
+	c.announce(60)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Len(t, c.core.jobByKey[frontend].slot(0).live, 1)
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestStopFirst_KeepsATaskThatFlapsWhileZooKeeperIsDown(t *testing.T) {
+	const sf = `"update":{"stop_first":true}`
+	c := &announcedCluster{routedCluster: newRoutedCluster(t)}
+	c.submit(c.put("service", frontend, 1, readyCheck, sf, announcedAt("/old")))
+	c.announce(5)
+	c.reportReady(1, true)
+	c.announce(5)
+	old := c.ready(frontend)
+	require.Len(t, old, 1)
+	c.unwritable = "/old"
+	c.reportReady(1, false)
+	c.reportReady(1, true)
+	c.announce(120)
+	c.cfg.Preflights, c.core.cfg.Preflights = true, true
+	c.seen = func(r Ready) {
+		for _, p := range r.Preflights {
+			c.waiting = append(c.waiting, Request{Op: ReportPreflight{Preflight: p, Failures: []preflight.Failure{{Problem: "ZooKeeper is unavailable"}}}})
+		}
+	}
+	c.submit(c.put("service", frontend, 2, readyCheck, sf, announcedAt("/old")))
+	c.announce(30)
+	require.True(t, c.isUntouched(old))
 }

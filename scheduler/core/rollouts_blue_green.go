@@ -52,12 +52,20 @@ func (s *state) cancelSwitch(j *job) {
 	}
 }
 
+// reverseServerSetSwitch makes a rollback wait for the ServerSet, if that has switched ahead of the endpoints.
+func (ro *rollouts) reverseServerSetSwitch(r *rollout) {
+	if r.job.hasWithheldSet() && r.rec.Announced && ro.isAnnounced(r.fallback().class.spec) {
+		ro.editJob(r.job).Switching = r.rec.Back
+	}
+}
+
 // awaitsServerSetBack reports whether a rollback has switched the endpoints back, and the ServerSet may still list the
 // new set. That keeps running meanwhile, unless it serves nobody.
 func (r *rollout) awaitsServerSetBack() bool {
 	j := r.job
 	isSwitching := r.rec.Phase == phaseRollingBack && j.rec.Switching != 0
-	return isSwitching && j.countReady(r.deploy.class.version(), int(j.rec.Instances)) > 0
+	mayBeListed := func(t *task) bool { return t.isWithheld() && t.rec.Ready && !t.stopping() }
+	return isSwitching && j.hasLiveTask(mayBeListed)
 }
 
 // awaitsSwitchBack reports whether a blue-green deploy is rolling back while its new set still has the endpoints.
@@ -78,7 +86,12 @@ func (ro *rollouts) countOldSet(r *rollout) (ready, needed int) {
 	}
 	serving += j.countUnconfirmedEndpoints()
 	required := max(prev.spec.Keeps(size), 1)
-	return j.countReady(prev.version(), size), min(required, size, serving)
+	for i := range size {
+		if t := j.slot(j.rec.InstanceAt(i)).ready(prev.version()); t != nil && ro.isConfirmed(t) {
+			ready++
+		}
+	}
+	return ready, min(required, size, serving)
 }
 
 // countRecovering counts the instances of the set that has the endpoints which may soon serve again.

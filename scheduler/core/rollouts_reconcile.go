@@ -37,7 +37,7 @@ func (ro *rollouts) phaseOf(j *job) phase {
 	case r.awaitsSwitchBack():
 		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class, withheldSize: r.oldSetSize()}
 	case r.awaitsServerSetBack():
-		return phase{instances: n, serving: r.fallback().class, withheld: r.deploy.class}
+		return phase{instances: n, serving: r.fallback().class, withheld: r.deploy.class, keepsWithheld: true}
 	case r.rec.Phase == phaseRollingBack:
 		return ro.rollbackPhase(r, n)
 	case r.rec.Phase == phaseKeeping:

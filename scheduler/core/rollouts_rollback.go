@@ -78,6 +78,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	j.rec.Stable = rec.Back
 	if rec.Phase != phaseKeeping {
 		ro.restoreInstanceCount(r)
+		ro.reverseServerSetSwitch(r)
 	} else if !ro.trySwitchBack(r) {
 		cause += fmt.Sprintf("; deploy %d serves until deploy %d is ready", d.rec.Number, rec.Back)
 	}
@@ -168,6 +169,9 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 			blocked := ro.describeBlocked(r.job, behind)
 			reason += ", except where an agent prevents that: " + blocked
 			warnings = []string{"not all instances are back: " + blocked}
+		}
+		if t := ro.findUnconfirmed(r.job, prev.class.version()); t != nil {
+			reason += "; " + ro.describeWait(t)
 		}
 		for _, number := range behind {
 			ro.stopOutdatedAway(r.job, number)

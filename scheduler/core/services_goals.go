@@ -36,6 +36,8 @@ type phase struct {
 	// withheld is the class of the set without traffic, or nil. Positions below withheldSize restart on it.
 	withheld     *class
 	withheldSize int
+	// keepsWithheld means that its tasks run on in instances that the service no longer has.
+	keepsWithheld bool
 }
 
 func (p *phase) turnOf(position int) reconcile.Turn {

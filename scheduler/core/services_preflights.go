@@ -49,7 +49,7 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 	}
 	stop := sv.needsOf(next, sv.copiesFor(old, next, agent))
 	stop.IsRegistered = old.rec.Ready && old.mayGetRequests()
-	stop.IsAnnounced = old.rec.Ready && sv.isAnnounced(next.spec)
+	stop.IsAnnounced = (old.rec.Ready || old.rec.Proven) && sv.isAnnounced(next.spec)
 	verdict := sv.runPreflights(stop, next)
 	problem, works, isDeployAtFault := verdict.Problem, verdict.Works, verdict.IsFault
 	if problem == "" && stop.Needs(preflight.Balancer) && j.upstreams.rec.IsFailing() {

@@ -26,7 +26,7 @@ func (s *slot) summarize() slotSummary {
 		return slotSummary{phase: slotEmpty}
 	}
 	switch t := s.live[0]; {
-	case len(s.live) == 1 && t.rec.Waits.GetOptionalDrain() != 0:
+	case len(s.live) == 1 && t.rec.Waits.GetOptionalDrain() != 0 && t.rec.State != taskUnreachable:
 		return slotSummary{slotDraining, t.class.version()}
 	case len(s.live) > 1, t.rec.Replace, t.rec.Overlapped, t.rec.State == taskUnreachable:
 		return slotSummary{phase: slotChanging}

@@ -78,7 +78,8 @@ func (sv *services) CanRun(id string, version reconcile.Version) bool {
 // CanOverlap implements reconcile.Placement.
 func (sv *services) CanOverlap(id string, version reconcile.Version) bool {
 	old := sv.taskByID[id]
-	return sv.placer.CanOverlap(old.job.classOf(version).placing, old.rec)
+	hasUnlistedAgents := len(sv.mesos.recovered) > 0 // they are reregistering with a new master
+	return hasUnlistedAgents || sv.placer.CanOverlap(old.job.classOf(version).placing, old.rec)
 }
 
 // hasScanBudget reports whether this step may check another stop, which can take a scan of all agents. If not, it

@@ -20,16 +20,17 @@ func (sv *services) addSurplus(j *job, p *phase, instance uint32) {
 		sv.hastenAll(j, s)
 	}
 	if phase == slotDraining {
-		snap.Omitted.IsFreeing = snap.Omitted.IsFreeing || !sv.isAway(s.live[0])
+		snap.Omitted.IsFreeing = snap.Omitted.IsFreeing || sv.isDraining(s.live[0]) && !sv.isAway(s.live[0])
 		return
 	}
-	isSurplus := func(t *task) bool { return !j.outlastsInstance(t) }
+	isSurplus := func(t *task) bool { return !j.outlastsInstance(t) && !(p.keepsWithheld && t.isWithheld()) }
 	t := s.find(isSurplus)
 	if t == nil {
 		return
 	}
-	if isFirst := snap.Required == 0; isFirst && t.isEstablished() {
-		sv.countRemaining(j, p.instances, t)
+	isEstablished := func(t *task) bool { return isSurplus(t) && t.isEstablished() }
+	if old := s.find(isEstablished); snap.Required == 0 && old != nil {
+		sv.countRemaining(j, p.instances, old)
 	}
 	if snap.takePaced() {
 		sv.addInstance(reconcile.Instance{Number: instance}, s, isSurplus)

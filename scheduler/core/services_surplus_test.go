@@ -125,3 +125,81 @@ func TestScaleDown_WaitsForAMaster(t *testing.T) {
 	require.Equal(t, []uint32{0}, c.servingInstances(frontend))
 	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scale.State)
 }
+
+func TestScaleDown_KeepsAServingTaskBesideItsReplacement(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(frontend, 1, `"instances":2`))
+	c.breakInstance(frontend, 0)
+	c.submit(RestartInstance{Job: frontend, Instance: 1})
+	c.run(5)
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.run(20)
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestScaleDown_KeepsAServingTaskDuringABadDeploy(t *testing.T) {
+	// Instance 1 serves v1 beside a v2 that never passes its check. Instance 0 is unready.
+	c := parallelCluster(t, 2)
+	c.deployChecked(1, 2, `"update":{"batch":["100%"]}`)
+	c.must(c.put("service", frontend, 2, readyCheck, `"update":{"batch":["100%"]}`, `"instances":2`))
+	c.reportReady(1, false, 0)
+	require.Equal(t, 1, c.countServing())
+	c.must(ScaleJob{Job: frontend, Instances: 1})
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestScaleDown_KeepsAServingTaskBesideAWithheldOne(t *testing.T) {
+	// In the keep time of a blue-green deploy, each instance has two tasks; after a rollback the newest is withheld.
+	const bg = `"update":{"strategy":"blue-green"}`
+	c := parallelCluster(t, 2)
+	c.deployChecked(1, 2, bg)
+	c.must(c.put("service", frontend, 2, readyCheck, bg, `"instances":2`))
+	c.reportReady(1, false, 0)
+	c.must(ScaleJob{Job: frontend, Instances: 1})
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestScaleDown_KeepsAllUnconfirmedTasksAfterAMasterFailover(t *testing.T) {
+	// Scale-down right after the master has failed over: all tasks are unconfirmed for a while.
+	c := parallelCluster(t, 2)
+	c.must(c.service(frontend, 1, `"instances":4,"limits":{"host":1}`))
+	r := c.ready(frontend)
+	c.runAway(2, true, "a0", "a1", "a2", "a3")
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.runAway(5, true, "a0", "a1", "a2", "a3")
+	c.agent(r[2].Agent).up, c.agent(r[3].Agent).up = true, true
+	c.runAway(30, true, r[0].Agent, r[1].Agent)
+	require.Equal(t, 1, c.countServing())
+}
+
+func TestDeploy_DoesNotWaitForASurplusTaskThatIsSlowToStop(t *testing.T) {
+	for _, stop := range []string{`"stop":{"grace":"30m","drain":"0s"}`, `"stop":{"grace":"30m"}`} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(frontend, 7, `"instances":4`, publicPort, stop))
+		slow := c.ready(frontend)[3].Id
+		c.intercept = func(call Call) {
+			if k, isKill := call.(Kill); !isKill || k.Task != slow {
+				c.handle(call)
+			}
+		}
+		c.submit(c.service(frontend, 7, `"instances":3,"env":{"V":"2"}`, publicPort, stop))
+		c.run(900)
+		require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+	}
+}
+
+func TestStandIn_ThatAPreflightHoldsNamesKill(t *testing.T) {
+	c := parallelCluster(t, 1)
+	f := announcedAt("/old")
+	a := &announcedCluster{routedCluster: &routedCluster{storageCluster: c}}
+	c.submit(c.service(frontend, 10, `"instances":2`, f))
+	a.announce(20)
+	c.submit(HoldAgents{Hosts: []string{c.ready(frontend)[0].Host}})
+	c.crash(c.ready(frontend)[0])
+	withOtherSystems(c.cluster).fail("ZooKeeper is unavailable")
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.run(60)
+	rec := c.jobRecord(frontend)
+	require.Contains(t, rec.StopWait+rec.DependencyWait, "perigee kill "+c.ready(frontend)[0].Id)
+	require.NotContains(t, rec.StopWait+rec.DependencyWait, "perigee restart")
+}

@@ -45,9 +45,11 @@ func (t *task) stopsForRollout(next *class) bool {
 	return t.job.inProgress() != nil && t.class.version() != next.version()
 }
 
-// uncheckCommand returns the command that makes skipPreflight true.
+// uncheckCommand returns the command that stops a task without a preflight.
 func uncheckCommand(old *task, next *class) string {
 	switch {
+	case !old.job.rec.HasInstance(old.rec.Instance): // a surplus task has no restart
+		return "perigee kill " + old.rec.Id
 	case old.stopsForRollout(next):
 		return fmt.Sprintf("perigee resume %s --unchecked", old.job.rec.Key)
 	case old.draining:

@@ -89,3 +89,14 @@ func TestDrain_DoesNotDelayTheResultOfADeploy(t *testing.T) {
 	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
 	require.Equal(t, 8, c.core.jobByKey[frontend].live)
 }
+
+func TestDrain_CountsATaskThatBecomesUnreachable(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(frontend, 1, `"instances":2,"limits":{"host":1}`, publicPort))
+	lost := c.ready(frontend)[1]
+	c.submit(ScaleJob{Job: frontend, Instances: 1})
+	c.sendUpdate(c.agent(lost.Agent), lost.Id, MesosUnreachable)
+	c.run(1)
+	require.Equal(t, taskUnreachable, c.core.taskByID[lost.Id].rec.State)
+	require.Equal(t, slotChanging, c.core.jobByKey[frontend].summaryOf(1).phase)
+}

@@ -56,8 +56,15 @@ type JobState struct {
 	Removing     bool
 	Paused       bool
 	Record       *record.Job // for its temporary scale
-	// Deploying is the number of the deploy that is moving instances, or 0.
-	Deploying uint32
+	Rollout
 	// Registered is the service of the load balancer that has instances of the job, or "".
 	Registered string
+}
+
+// Rollout is the part of a JobState that says whether a new deploy may begin.
+type Rollout struct {
+	// Deploying is the number of the deploy that is moving instances, or 0.
+	Deploying uint32
+	// AwaitsServerSet means that the deploy is being undone, and that the ServerSet still lists its tasks.
+	AwaitsServerSet bool
 }

@@ -60,15 +60,25 @@ func notHeld(c *checker, u *Unit) *Rejection {
 
 func notDeploying(c *checker, u *Unit) *Rejection {
 	state, _ := c.cluster.Job(u.Spec.Job)
-	if state.Deploying == 0 || c.Supersede || !c.cluster.Differs(u) {
+	if state.MayReplaceDeploy(c.Supersede) || !c.cluster.Differs(u) {
 		return nil
 	}
-	return Busy(u.Spec.Job, state.Deploying, c.cluster.Progress(u.Spec.Job))
+	return Busy(u.Spec.Job, state.Rollout, c.cluster.Progress(u.Spec.Job))
+}
+
+// MayReplaceDeploy reports whether a new deploy may begin. It would stop the tasks that a rollback keeps for the
+// clients of a ServerSet.
+func (s Rollout) MayReplaceDeploy(supersede bool) bool {
+	return s.Deploying == 0 || supersede && !s.AwaitsServerSet
 }
 
 // Busy rejects a second deploy while one is in progress.
-func Busy(job string, deploy uint32, progress string) *Rejection {
-	r := conflict("deploy %d of %s is in progress (%s): wait for it, or supersede it", deploy, job, progress)
-	r.Deploy, r.Temporary = deploy, true
+func Busy(job string, state Rollout, progress string) *Rejection {
+	r := conflict("deploy %d of %s is in progress (%s): wait for it, or supersede it", state.Deploying, job, progress)
+	if state.AwaitsServerSet {
+		r = conflict("deploy %d of %s is rolling back, and its ServerSet still lists its tasks: wait until ZooKeeper "+
+			"accepts the change, or stop all tasks with `perigee pause %[2]s`", state.Deploying, job)
+	}
+	r.Deploy, r.Temporary = state.Deploying, true
 	return r
 }

@@ -22,7 +22,9 @@ func (r *reconciler) findStandIns(instances []instance) map[*Task]bool {
 		}
 	}
 	keep(missing, func(t *Task) bool { return t.State == Ready && !t.IsDisconnected })
-	keep(missing, func(t *Task) bool { return t.State == Ready })
+	if len(standIns) < missing { // any of the unconfirmed ones may be dead
+		keep(len(instances), func(t *Task) bool { return t.State == Ready })
+	}
 	if r.service.Serving == 0 {
 		keep(1, (*Task).isEstablished)
 	}
