@@ -51,5 +51,6 @@ func TestUI_FollowsAGroupAndKeepsAnOvertakenEdit(t *testing.T) {
 	b.Click("Compare my text with the new version")
 	b.AwaitText("What deploying this would do")
 	b.Click("Deploy")
-	b.AwaitText("What it changes")
+	b.AwaitText("scaled from 1")
+	b.AwaitText("3 of 3 instances are ready now")
 }

@@ -26,6 +26,7 @@ ports: [http]
 labels: {traefik.enable: "true"}
 resources: {cpus: 0.1, memory: 32MiB}
 ready: {command: test -e tmp/ready -o $PERIGEE_ATTEMPT -le 2, interval: 200ms}
+stop: {drain: 0s}
 `
 
 func (w *volumeWorld) newestTask(job string) api.Task {
