@@ -232,7 +232,7 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 		return ""
 	}
 	if j.StopWait != "" || j.Spec != nil && j.Spec.Update != nil && j.Spec.Update.StopFirst {
-		return ": its task has to stop first, and waits for that. `perigee explain " + t.Job + "` says why"
+		return ": its task waits until it may stop. `perigee explain " + t.Job + "` says why"
 	}
 	return ": its task stops once the new one is ready, or first if there is no capacity for both"
 }

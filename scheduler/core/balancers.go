@@ -80,7 +80,9 @@ func getsTraffic(t *task) bool { return t.job.rec.GetsTraffic(t.rec) }
 // awaitsRoute reports whether a healthy task must wait until requests can reach it.
 func (s *state) awaitsRoute(t *task) bool {
 	awaitsBalancer := getsTraffic(t) && balancerOf(t) != nil && t.upstream != upstreamAdded
-	return awaitsBalancer || s.awaitsServerSet(t)
+	// Routers may still have the set that a switch leaves, but get no new task of it.
+	missesSwitch := t.job.rec.Switching != 0 && !getsTraffic(t)
+	return awaitsBalancer || missesSwitch || s.awaitsServerSet(t)
 }
 
 // handleAnnounced marks tasks ready that were only waiting for their announcement.

@@ -113,6 +113,17 @@ func (s *state) describeWait(t *task) string {
 	return fmt.Sprintf("surplus instance %d still serves", t.rec.Instance)
 }
 
+// noteUnconfirmed says so in Job.stop_wait if a scaling waits for the agent of a task.
+func (s *state) noteUnconfirmed(j *job) {
+	isWaiting := j.rec.Scaling.GetState() == deployInProgress || j.rec.Scale.GetState() == deployInProgress
+	if !isWaiting || !s.mesos.subscribed || len(s.absent) == 0 {
+		return
+	}
+	if t := s.findDoubt(j, reconcile.None, s.now); t != nil && !s.isVouchedFor(t) {
+		j.stopWait = cmp.Or(j.stopWait, s.describeWait(t))
+	}
+}
+
 // describeDoubt says why a change has failed, given a task from findDoubt.
 func (s *state) describeDoubt(t *task, deadline api.Duration) string {
 	return fmt.Sprintf("after %s, %s", deadline, s.describeWait(t))

@@ -136,3 +136,17 @@ func TestDeploy_KeepsTheOnlyInstanceWhileOtherAgentsReregister(t *testing.T) {
 	c.runAway(60, true, other)
 	require.True(t, c.isUntouched(old))
 }
+
+func TestScaling_SaysThatItWaitsForAnAgent(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1))
+	agent := c.ready(frontend)[0].Agent
+	c.runAway(2, true, agent)
+	c.submit(c.service(frontend, 1))
+	c.runAway(5, true, agent)
+	require.Contains(t, c.jobRecord(frontend).StopWait, "instance 0 is unconfirmed")
+	c.agent(agent).up = true
+	c.runAway(10, true)
+	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scaling.State)
+	require.Empty(t, c.jobRecord(frontend).StopWait)
+}

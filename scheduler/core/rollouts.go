@@ -57,7 +57,8 @@ func (ro *rollouts) endRollout(r *rollout, reason string) {
 	ro.recheckReadiness(j.slots...)
 	ro.retention.rolloutEnded = true
 	rec := ro.editJob(j)
-	rec.Withheld, rec.ServingOnly, rec.Switching = 0, 0, 0
+	rec.Withheld, rec.ServingOnly = 0, 0
+	ro.endSwitch(j)
 	ro.offers.countDeploying(j)
 }
 

@@ -70,7 +70,7 @@ func (ro *rollouts) handleAnnouncedDeploys(deploys map[string]uint32) {
 		isSwitching := j.rec.Switching == deploys[key]
 		switch r := j.rollout; {
 		case isSwitching && r.rec.Phase == phaseRollingBack:
-			ro.editJob(j).Switching = 0
+			ro.endSwitch(j)
 			ro.restartDeadline(r)
 		case isSwitching && !r.rec.Announced, r.rec.Deploy == deploys[key] && ro.awaitsAnnouncement(j, r.rec):
 			ro.editRollout(r).Announced = true

@@ -258,3 +258,29 @@ func TestStopFirst_KeepsATaskThatFlapsWhileZooKeeperIsDown(t *testing.T) {
 	c.announce(30)
 	require.True(t, c.isUntouched(old))
 }
+
+func TestSwitch_KeepsAListedTaskThatIsRestarted(t *testing.T) {
+	for _, direction := range []string{"forward", "back"} {
+		t.Run(direction, func(t *testing.T) {
+			c := newAnnouncedCluster(t, bothSets)
+			if direction == "forward" {
+				c.unwritable = "/old"
+			}
+			listed := c.ready(frontend)
+			c.submit(c.service(frontend, 2, bothSets, announcedAt("/old")))
+			c.announce(20)
+			if direction == "back" {
+				listed, c.unwritable = c.ready(frontend), "/old"
+				c.submit(RollBack{Job: frontend})
+			}
+			c.submit(HoldAgents{Hosts: []string{listed[0].Host}, Drain: true})
+			c.announce(30)
+			require.True(t, c.isUntouched(listed))
+			c.unwritable = ""
+			c.announce(90)
+			require.True(t, c.latestOf(frontend).State.Terminal())
+			require.False(t, c.isUntouched(listed))
+			require.Equal(t, 1, c.countServing())
+		})
+	}
+}

@@ -45,10 +45,11 @@ func (ro *rollouts) switchTraffic(r *rollout, n int, step steps.Step) bool {
 	return true
 }
 
-// cancelSwitch returns the load balancer and the ServerSet to the set that has the endpoints.
-func (s *state) cancelSwitch(j *job) {
+// endSwitch leaves the load balancer and the ServerSet with the set that has the endpoints.
+func (s *state) endSwitch(j *job) {
 	if j.rec.Switching != 0 {
 		s.editJob(j).Switching = 0
+		s.releaseUnannounced(j)
 	}
 }
 

@@ -38,7 +38,7 @@ func (ro *rollouts) watchOldVersion(j *job) (isDown bool) {
 	if r.isBlueGreen() && !r.rec.Paused && slices.ContainsFunc(unready, ro.services.countsAsBroken) {
 		ro.editRollout(r).SkipsStandby = true
 		ro.editJob(j).Withheld = 0
-		ro.cancelSwitch(j)
+		ro.endSwitch(j)
 	}
 	return isDown
 }

@@ -63,6 +63,7 @@ func (ro *rollouts) checkProgress(j *job, n int) {
 	}
 	switch r := j.rollout; {
 	case r == nil:
+		ro.noteUnconfirmed(j)
 		ro.services.rebalanceSoon(j)
 	case ro.lacksAgents(j) != "":
 		ro.awaitAgents(r)

@@ -25,7 +25,7 @@ func (ro *rollouts) noRollbackReason(d *deploy) string {
 func (ro *rollouts) failDeploy(r *rollout, cause string, root api.Diagnosis) {
 	j, d := r.job, r.deploy
 	ro.recordFailure(d, cause, root)
-	ro.cancelSwitch(j)
+	ro.endSwitch(j)
 	switch {
 	case r.rec.Resumed:
 		ro.failAndPause(r, cause)
@@ -67,7 +67,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 		return
 	}
 	ro.cancelBefore(r, cause)
-	ro.cancelSwitch(j)
+	ro.endSwitch(j)
 	ro.supersedeScaling(j, r.fallback())
 	rec := ro.editRollout(r)
 	rec.Outcome, rec.Cause = outcome, cause
@@ -222,6 +222,9 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 func (ro *rollouts) describeRollbackOutage(j *job) string {
 	if !j.rollout.isRollback() {
 		return ""
+	}
+	if j.rollout.awaitsServerSetBack() {
+		return "the " + serverSetWait
 	}
 	if j.upstreams != nil && j.target().class.spec.Balancer != nil && j.rollout.outlastsBalancer() {
 		if problem := j.upstreams.rec.Problem(ro.now); problem != "" {

@@ -27,7 +27,7 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 	ro.reopenStep(r, step, stable)
 	ro.recordProgress(r, stable, step.Target())
 	if isHeld {
-		ro.cancelSwitch(r.job)
+		ro.endSwitch(r.job)
 	} else {
 		ro.evaluateStep(r, n, step)
 	}
@@ -56,7 +56,7 @@ func (ro *rollouts) countStable(r *rollout, step steps.Step) (stable int) {
 func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	switch {
 	case r.rec.StableAt == 0:
-		ro.cancelSwitch(r.job)
+		ro.endSwitch(r.job)
 		interrupted := r.rec.Phase == phaseBaking
 		if r.rec.Phase == phaseGate || r.rec.Phase == phasePromotion { // that wait is not the version's fault
 			ro.editRollout(r).FirstStableAt = ro.now

@@ -70,7 +70,8 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 	}
 	ro.editJob(j).Stable = d.rec.Number
 	if r.isBlueGreen() {
-		j.rec.Withheld, j.rec.ServingOnly, j.rec.Switching = 0, d.rec.Number, 0
+		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
+		ro.endSwitch(j)
 	}
 	ro.settleThrough(j, d.class.version())
 	if !r.isBlueGreen() || *r.policy.Keep == 0 {

@@ -69,6 +69,8 @@ func (sv *services) applyStart(j *job, start reconcile.Start) {
 
 func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	t := sv.taskByID[stop.Task]
+	// A stop that was held until just before the deadline leaves its successor the time to start.
+	wasHeld := stop.Cause.IsUpdate() && t.rec.Ready && t.job.rec.StopWait != ""
 	sv.editTask(t).Successor = uint32(stop.Successor)
 	if stop.Cause.IsUnhurried() && !t.job.rec.Paused {
 		sv.tasks.allowDrain(t)
@@ -84,7 +86,7 @@ func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	}
 	// The deploy waits for this instance again, which is not its fault.
 	isSetback := stop.Cause == reconcile.Marked && t.draining && t.class.version() == t.job.target().class.version()
-	if r := t.job.inProgress(); r != nil && isSetback && !r.rec.IsBefore() {
+	if r := t.job.inProgress(); r != nil && (isSetback || wasHeld) && !r.rec.IsBefore() {
 		sv.editRollout(r).ProgressAt = sv.now
 	}
 }

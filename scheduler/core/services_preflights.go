@@ -44,7 +44,7 @@ func (op ReportPreflight) apply(rq *requests) (Result, *Error) {
 // where it would start, or "" for old's own.
 func (sv *services) checkDependencies(old *task, next *class, agent string) reconcile.Verdict {
 	j := old.job
-	if !old.isEstablished() || sv.skipPreflight(old, next) {
+	if !old.isEstablished() && !old.resumesServiceBefore(next) || sv.skipPreflight(old, next) {
 		return reconcile.Verdict{}
 	}
 	stop := sv.needsOf(next, sv.copiesFor(old, next, agent))
@@ -68,6 +68,13 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 		j.dependencyWait = cmp.Or(j.dependencyWait, j.rec.DependencyWait)
 	}
 	return reconcile.Verdict{IsDeferred: !works}
+}
+
+// resumesServiceBefore reports whether a task restarts the version that its instance has served, which a deploy of
+// another class would give up.
+func (t *task) resumesServiceBefore(next *class) bool {
+	hasServed := t.job.slot(t.rec.Instance).state().Served == t.class.version()
+	return hasServed && t.stopsForRollout(next) && !t.job.rollout.isRollback()
 }
 
 // needsOf returns what a task of a class needs, on an agent that has the images and artifacts in copies.

@@ -285,3 +285,43 @@ func TestPreflight_AMissingArtifactHoldsAStop_UnlessTheAgentHasIt(t *testing.T) 
 		require.True(t, c.latestOf(frontend).State.Terminal())
 	}
 }
+
+// heldDeploy returns a service whose second deploy has to stop first, and whose artifact is gone while *isGone.
+func heldDeploy(t *testing.T, isGone *bool, fields ...string) *storageCluster {
+	c := newStorageCluster(t, 1)
+	c.cfg.Preflights, c.core.cfg.Preflights = true, true
+	c.seen = func(r Ready) {
+		for _, p := range r.Preflights {
+			result := ReportPreflight{Preflight: p}
+			if *isGone && p.Number == 2 {
+				result.Failures = []preflight.Failure{{Problem: "404", IsFault: true}}
+			}
+			c.waiting = append(c.waiting, Request{Op: result})
+		}
+	}
+	for _, digit := range []string{"a", "b"} {
+		artifact := `"artifacts":[{"uri":"https://example.com/app.pex","sha256":"` + strings.Repeat(digit, 64) + `"}]`
+		c.submit(c.service(frontend, 1, append(fields, artifact, `"update":{"stop_first":true,"deadline":"140s"}`)...))
+		c.run(80)
+	}
+	require.Equal(t, []uint32{1}, c.servedDeploys(frontend))
+	return c
+}
+
+func TestPreflight_ARestartDoesNotGetPastAHeldStop(t *testing.T) {
+	c := heldDeploy(t, new(true))
+	old := c.ready(frontend)
+	c.submit(RestartInstance{Job: frontend})
+	c.run(40)
+	require.False(t, c.isUntouched(old))
+	require.Equal(t, []uint32{1}, c.servedDeploys(frontend))
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+}
+
+func TestPreflight_AHeldStopGivesItsSuccessorTheFullDeadline(t *testing.T) {
+	isGone := true
+	c := heldDeploy(t, &isGone, `"ready":{"after":"70s"}`)
+	isGone = false
+	c.run(200)
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+}

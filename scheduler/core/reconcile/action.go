@@ -68,7 +68,8 @@ const (
 	MarkedNeedsCapacity Cause = "marked, needs capacity"
 )
 
-func (c Cause) isUpdate() bool { return c == Update || c == UpdateNeedsCapacity }
+// IsUpdate reports whether a task stops before the next version of its instance starts.
+func (c Cause) IsUpdate() bool { return c == Update || c == UpdateNeedsCapacity }
 
 // IsUnhurried reports whether no task waits for the end of one that stops for this cause.
 func (c Cause) IsUnhurried() bool {

@@ -63,7 +63,7 @@ func (b *budget) recount(in *instance) {
 // allowsStop reports whether the service can spare a task.
 func (b *budget) allowsStop(in *instance, t *Task, cause Cause) bool {
 	purpose := disruption.Move
-	if cause.isUpdate() {
+	if cause.IsUpdate() {
 		purpose = disruption.Update
 	} else if t.Mark == Restart {
 		purpose = disruption.Restart
@@ -76,7 +76,7 @@ func (b *budget) allowsStop(in *instance, t *Task, cause Cause) bool {
 // it did.
 func (r *reconciler) disrupt(in *instance, t *Task, cause Cause) bool {
 	if !r.budget.allowsStop(in, t, cause) {
-		r.isUpdateBlocked = r.isUpdateBlocked || cause.isUpdate()
+		r.isUpdateBlocked = r.isUpdateBlocked || cause.IsUpdate()
 		r.wait(t, cause, ForAvailability)
 		return false
 	}
@@ -86,7 +86,7 @@ func (r *reconciler) disrupt(in *instance, t *Task, cause Cause) bool {
 // stopIfReplaceable stops a task if its replacement could start, and reports whether it did.
 func (r *reconciler) stopIfReplaceable(in *instance, t *Task, cause Cause) bool {
 	successor := t.Version
-	if cause.isUpdate() {
+	if cause.IsUpdate() {
 		successor = in.Next
 	}
 	switch verdict := r.placement.CheckStop(t.ID, successor); {
@@ -96,7 +96,7 @@ func (r *reconciler) stopIfReplaceable(in *instance, t *Task, cause Cause) bool 
 	case verdict.IsDeferred:
 		r.wait(t, cause, ForVerdict)
 	case verdict.Obstacle != "":
-		r.emit(Wait{Task: t.ID, Reason: ForPlacement, Obstacle: verdict.Obstacle, IsForMark: !cause.isUpdate()})
+		r.emit(Wait{Task: t.ID, Reason: ForPlacement, Obstacle: verdict.Obstacle, IsForMark: !cause.IsUpdate()})
 	default:
 		r.stop(in, t, Stop{Cause: cause, Successor: successor, Agent: verdict.Agent})
 		return true

@@ -186,7 +186,7 @@ func (r *reconciler) stop(in *instance, t *Task, stop Stop) {
 
 // wait says why a task does not stop for a cause yet.
 func (r *reconciler) wait(t *Task, cause Cause, reason Reason) {
-	r.emit(Wait{Task: t.ID, Reason: reason, IsForMark: !cause.isUpdate()})
+	r.emit(Wait{Task: t.ID, Reason: reason, IsForMark: !cause.IsUpdate()})
 }
 
 func (r *reconciler) emit(a Action) {

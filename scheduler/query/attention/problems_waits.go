@@ -136,7 +136,7 @@ func (w waits) forStop() *api.Attention {
 		return nil
 	}
 	return &api.Attention{Reason: api.AttentionChangeWaiting, At: record.OptionalTime(since), Message: Message(problem),
-		Diagnosis: api.Diagnosis{Cause: diagnose.Sentence(problem), Consequence: keepsOldTask,
-			NextStep: "Remove the cause, or stop the old task anyway with `perigee kill`.",
+		Diagnosis: api.Diagnosis{Cause: diagnose.Sentence(problem), Consequence: "The tasks keep running meanwhile.",
+			NextStep: "Remove the cause. To stop a task anyway, pass its ID to `perigee kill`.",
 			Command:  "perigee explain " + job.Key}}
 }
