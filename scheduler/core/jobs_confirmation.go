@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -17,11 +18,11 @@ import (
 func (s *state) isVouchedFor(t *task) bool { return s.mesos.subscribed && s.isConfirmed(t) }
 
 // findDoubt returns a task that keeps a change from succeeding although its instances are ready, or nil. That is a
-// surplus task, or an unconfirmed one that is ready on a version (None for any). since is when the change began.
-func (s *state) findDoubt(j *job, version reconcile.Version, since int64) *task {
-	t := s.findUnconfirmed(j, version)
+// surplus task, or an unconfirmed one that is ready on the demanded version.
+func (s *state) findDoubt(j *job, d demand) *task {
+	t := s.findUnconfirmed(j, d.version)
 	if t == nil {
-		t = s.findSurplus(j, since)
+		t = s.findSurplus(j, d)
 	}
 	if t != nil && !s.isVouchedFor(t) {
 		s.touchAt(j, s.now+pollInterval) // nothing touches the job when an agent reconnects
@@ -43,7 +44,7 @@ func (s *state) findUnconfirmed(j *job, version reconcile.Version) *task {
 
 // findSurplus returns a task of a removed instance that may serve, or nil. No change decides which instances a
 // per-agent service has.
-func (s *state) findSurplus(j *job, since int64) *task {
+func (s *state) findSurplus(j *job, d demand) *task {
 	if j.isPerAgent() {
 		return nil
 	}
@@ -56,10 +57,7 @@ func (s *state) findSurplus(j *job, since int64) *task {
 		if s.isVouchedFor(t) {
 			return s.serves(t) && !awaitsSwitch
 		}
-		// Perigee never gives some tasks up, and undoing a deploy would not stop them either.
-		isBeyondDeploy := t.class.replaceAfter < 0 && j.inProgress() != nil
-		isExcused := t.rec.State == taskUnreachable && (t.rec.StateAt < since || isBeyondDeploy)
-		return !isExcused && !t.isWithheld()
+		return !d.excusesUnconfirmed(t) && !t.isWithheld()
 	}
 	for _, slot := range j.slots[min(int(j.rec.Instances), len(j.slots)):] {
 		if i := slices.IndexFunc(slot.live, mayServe); i >= 0 {
@@ -67,6 +65,17 @@ func (s *state) findSurplus(j *job, since int64) *task {
 		}
 	}
 	return nil
+}
+
+// excusesUnconfirmed reports whether a change does not wait for a surplus task that Mesos does not vouch for. A deploy
+// would be undone for it, so it also excuses one that another change has stopped, or that is never given up.
+func (d demand) excusesUnconfirmed(t *task) bool {
+	isUnreachable := t.rec.State == taskUnreachable
+	if isUnreachable && t.rec.StateAt < d.since {
+		return true
+	}
+	wasAlreadyStopped := t.stopping() && t.rec.StopAt < d.since
+	return d.isDeploy && (wasAlreadyStopped || isUnreachable && t.class.replaceAfter < 0)
 }
 
 // findStoppingSurplus returns a confirmed task of a removed instance that has yet to end, or nil. A scale waits for
@@ -119,7 +128,7 @@ func (s *state) noteUnconfirmed(j *job) {
 	if !isWaiting || !s.mesos.subscribed || len(s.absent) == 0 {
 		return
 	}
-	if t := s.findDoubt(j, reconcile.None, s.now); t != nil && !s.isVouchedFor(t) {
+	if t := s.findDoubt(j, demandOfScale(s.now)); t != nil && !s.isVouchedFor(t) {
 		j.stopWait = cmp.Or(j.stopWait, s.describeWait(t))
 	}
 }
@@ -139,7 +148,11 @@ func (s *state) awaitsMesos(t *task, due int64, deadline api.Duration) bool {
 
 // checkConfirmation reports whether a deploy whose last step is complete may succeed, and fails it at its deadline.
 func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
-	t := ro.findDoubt(r.job, r.deploy.class.version(), r.deploy.rec.CreatedAt)
+	d := demand{since: r.deploy.rec.CreatedAt, version: r.deploy.class.version(), isDeploy: true}
+	if !r.rec.InstancesChanged { // any surplus is that of a scale
+		d.since = math.MaxInt64
+	}
+	t := ro.findDoubt(r.job, d)
 	if t == nil {
 		return true
 	}

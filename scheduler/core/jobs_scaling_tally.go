@@ -18,6 +18,7 @@ type demand struct {
 	since         int64             // when it was requested
 	version       reconcile.Version // that they have to run; None for any
 	isScale       bool              // it has no spec, so it asks for every instance, and deploys are not its concern
+	isDeploy      bool              // only findDoubt judges a deploy
 	resumes       bool              // it starts all instances, so none is excused
 	needsOneReady bool              // damaged instances are excused only while another one is ready
 }
@@ -49,7 +50,7 @@ type instanceTally struct {
 // tallyInstances counts the instances for a change. A paused job has none to wait for.
 func (s *state) tallyInstances(j *job, d demand) instanceTally {
 	cl, n := j.target().class, int(j.rec.Instances)
-	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n), doubt: s.findDoubt(j, d.version, d.since)}
+	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n), doubt: s.findDoubt(j, d)}
 	if tally.doubt == nil && d.isScale {
 		tally.doubt = s.findStoppingSurplus(j)
 	}

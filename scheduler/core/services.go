@@ -72,7 +72,8 @@ func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	// A stop that was held until just before the deadline leaves its successor the time to start.
 	wasHeld := stop.Cause.IsUpdate() && t.rec.Ready && t.job.rec.StopWait != ""
 	sv.editTask(t).Successor = uint32(stop.Successor)
-	if stop.Cause.IsUnhurried() && !t.job.rec.Paused {
+	mayStillGetRequests := stop.Cause == reconcile.Yields && t.isWithheld() // the switch may be recent
+	if (stop.Cause.IsUnhurried() || mayStillGetRequests) && !t.job.rec.Paused {
 		sv.tasks.allowDrain(t)
 	}
 	sv.tasks.stop(t, reason)

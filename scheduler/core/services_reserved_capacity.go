@@ -159,6 +159,9 @@ func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (plac
 	if t := cmp.Or(s.onVersion(next.version()), s.newest()); t != nil && t.isWithheld() == wasWithheld {
 		next, isLaunched = t.class, t.launched()
 	}
+	if t := s.find(func(t *task) bool { return t.rec.Id == old.Task }); t != nil && !t.launched() { // see keepPlaceFor
+		next, isLaunched = t.class, false
+	}
 	for _, agent := range slices.Compact([]string{old.NextAgent, old.Agent}) {
 		k := placement.Kept{Agent: agent, Instance: number, Class: next.placing,
 			Awaited: agent == old.NextAgent && !isLaunched}

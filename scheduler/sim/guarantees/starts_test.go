@@ -32,6 +32,9 @@ func (w *world) expectedVersion(t *task) version {
 		return noVersion
 	}
 	if last != nil && last.isMarked() {
+		if last.wasReplaced { // it only drains, and its replacement has ended
+			return noVersion
+		}
 		isRestarted := last.mustRestart && last.hasServed && last.isStopping() && !last.isKilled && !in.isResuming
 		isForced := isRestarted && (last.agent.isTaken || w.isOverdue(last.agent))
 		if isRestarted && d.State == failed && last.StopAt > d.EndedAt && !in.isAdded && !isForced {

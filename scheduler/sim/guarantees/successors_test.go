@@ -2,6 +2,7 @@ package guarantees
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -71,6 +72,7 @@ func (w *world) isInDefaultDrain(t *task) bool {
 func (w *world) checkDefaultDrain(t *task) {
 	isForced := t.isKilled || w.job.Paused || t.agent.isTaken || w.isOverdue(t.agent)
 	isAwaited := !w.isServed(t.Instance) || w.stopsFirst() || w.neverReplaces() || w.service.isPerAgent
+	isAwaited = isAwaited || strings.Contains(t.GetStopReason(), "does not fit while this one runs")
 	isEarly := w.drainTime == 0 && t.wasReadyAtStop && w.since(t.leftAt) < defaultDrain
 	if isEarly && t.wasReplaced && !isForced && !isAwaited {
 		w.fail(violation{2, "a replaced task is stopped before clients can notice"})
