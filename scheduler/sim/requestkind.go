@@ -37,7 +37,7 @@ var requestKinds = []action{
 	{"secret", withSecrets, 6, send((*users).secretOp)},
 	{"identity", withIdentity, 4, send((*users).identityOp)},
 	{"webhook", "webhooks", 5, send((*users).webhookOp)},
-	{"administer", "administration", 4, send((*users).adminOp)},
+	{"administer", "administration", 8, send((*users).adminOp)},
 }
 
 func send(op func(*users) core.Op) func(*world) {

@@ -112,12 +112,18 @@ func volumesOf(s slot, all []*record.Volume) []*record.Volume {
 	})
 }
 
+// isRetired reports whether a job has given up an instance, and no task of that stands in for a stuck one.
+func (c *checks) isRetired(j *record.Job, s slot) bool {
+	standsIn := len(c.w.journal.live.slots[s]) > 0 && (c.isFailing(j) || c.lacksCapacity(j))
+	return s.instance > 0 && !j.HasInstance(s.instance) && len(j.Timed) == 0 && !standsIn
+}
+
 // reservationMismatch checks that an unused volume keeps only its disk, and that an instance that runs its job's spec
 // has reserved just what that needs. It has less only if its agent has missed an operation that the master had
 // applied; the next start repairs that.
 func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) string {
 	j, s := c.w.journal.job(v.Job), slot{v.Job, v.Instance}
-	if j == nil || v.Abandoned || v.Orphaned != "" || v.Instance > 0 && !j.HasInstance(v.Instance) && len(j.Timed) == 0 {
+	if j == nil || v.Abandoned || v.Orphaned != "" || c.isRetired(j, s) {
 		if v.Orphaned == "" || v.State == volumeCreating || placement.ReservedWith(v) != (placement.Amounts{}) {
 			return fmt.Sprintf("no instance needs volume %v", v)
 		}
