@@ -39,11 +39,11 @@ func (s *state) touchAt(j *job, at int64) {
 	s.timers.add(timer{at: j.touchAt, kind: timerTouch, job: j})
 }
 
-// touchRollouts touches all jobs with a rollout or scaling, whose deadlines count from now on. It uses timers, which
-// have a budget in each step.
+// touchRollouts touches all jobs with a rollout or scaling, whose deadlines count from now on, and those whose stops
+// may have waited for the master. It uses timers, which have a budget in each step.
 func (s *state) touchRollouts() {
 	for _, key := range slices.Sorted(maps.Keys(s.jobByKey)) {
-		if j := s.jobByKey[key]; j.rollout != nil || j.isScaling() {
+		if j := s.jobByKey[key]; j.rollout != nil || j.isScaling() || j.rec.StopWait != "" {
 			s.timers.add(timer{at: s.now, kind: timerTouch, job: j})
 		}
 	}
