@@ -231,7 +231,10 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	if err != nil {
 		return ""
 	}
-	if j.StopWait != "" || j.Spec != nil && j.Spec.Update != nil && j.Spec.Update.StopFirst {
+	if j.Spec != nil && j.Spec.Update != nil && j.Spec.Update.StopFirst {
+		return ": its task has to stop first. If it does not, `perigee explain " + t.Job + "` says why"
+	}
+	if j.StopWait != "" {
 		return ": its task waits until it may stop. `perigee explain " + t.Job + "` says why"
 	}
 	return ": its task stops once the new one is ready, or first if there is no capacity for both"
