@@ -3,7 +3,6 @@ package mesos
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -56,8 +55,7 @@ func TestTraefik_EveryRouterHasAPortOfItsJob(t *testing.T) {
 		{"http", "routers.a.service=htpp routers.b.service=http", "routers.b.service=http", "the name of a port"},
 	} {
 		spec := &api.Spec{Job: "shop/prod/web", Kind: api.KindService, Labels: traefikLabels(c.given),
-			Ports: strings.Fields(c.ports), PortMappings: map[string]api.PortMapping{"http": {Container: 80}},
-			Stop: &api.Stop{Drain: new(api.Duration(time.Minute))}}
+			Ports: strings.Fields(c.ports), PortMappings: map[string]api.PortMapping{"http": {Container: 80}}}
 		labels, _ := forMesosProvider(spec.Labels, spec)
 		require.Equal(t, traefikLabels(c.want), labels, c.given)
 		if warnings := LabelWarnings(spec, nil); c.warning == "" {
@@ -69,11 +67,11 @@ func TestTraefik_EveryRouterHasAPortOfItsJob(t *testing.T) {
 	}
 }
 
-func TestTraefik_RoutersNeedADrain(t *testing.T) {
+func TestTraefik_RoutersNeedNoOtherField(t *testing.T) {
 	t.Parallel()
 	spec := serviceWith("traefik.http.routers.a.rule=r")
 	spec.Ports = []string{"http"}
-	require.Contains(t, strings.Join(LabelWarnings(spec, nil), "\n"), "stop.drain is 0s")
+	require.Empty(t, LabelWarnings(spec, nil))
 }
 
 func TestTraefik_DisabledServicesHaveNoLabels(t *testing.T) {
