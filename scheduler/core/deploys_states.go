@@ -17,7 +17,7 @@ var deployTransitions = map[record.DeployState]map[record.DeployState]string{
 		deployRolledBack: "all instances serve on the earlier deploy again",
 		deployCancelled:  "all instances serve on the earlier deploy again, after a user cancelled this one",
 		deployFailed:     "the return made no progress: instances stay on what they run",
-		deploySuperseded: "a user started another deploy",
+		deploySuperseded: "a user started another deploy, or removed its job",
 	},
 	deploySucceeded: {
 		deployRollingBack: "a blue-green deploy, while its old set is kept: the endpoints switch back once it is ready",

@@ -18,7 +18,11 @@ func (js *jobs) removeJob(j *job, actor string) Result {
 		js.editResults(j).FailedTeardowns = nil
 	}
 	if r := j.inProgress(); r != nil {
-		js.rollouts.endDeploy(j, r.deploy, deployCancelled, "the job is removed")
+		outcome := deployCancelled
+		if j.isRollingBack() { // whoever waits for the rollback would take cancelled for its success
+			outcome = deploySuperseded
+		}
+		js.rollouts.endDeploy(j, r.deploy, outcome, "the job is removed")
 	}
 	js.runs.cancelAll(j, &record.Cancellation{Scope: cancelEvery, Reason: "the job is removed"})
 	if !j.hasRunWithTeardowns() { // otherwise removeIfDone does, after them

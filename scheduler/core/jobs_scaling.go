@@ -133,7 +133,7 @@ func (js *jobs) evaluateScaling(j *job, rec *record.Scaling, d demand) {
 	tally := js.tallyInstances(j, d)
 	switch target := j.target().rec; {
 	case j.rec.Removing:
-		js.endScaling(j, rec, deployFailed, "the job is removed")
+		js.endScaling(j, rec, deploySuperseded, "the job is removed")
 	case tally.isComplete():
 		js.endScaling(j, rec, deploySucceeded, js.describeDamaged(j, tally.damaged))
 	case rec.State == deployFailed, !d.isScale && j.inProgress() != nil:

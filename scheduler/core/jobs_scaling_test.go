@@ -195,3 +195,22 @@ func TestScale_DownToAnUnreadyInstanceFails(t *testing.T) {
 	require.Equal(t, deployFailed, c.jobRecord(frontend).Scale.State)
 	require.Contains(t, c.jobRecord(frontend).Scale.Reason, "0 of 1 are; instance 0 is running")
 }
+
+func TestRemoval_SupersedesAScalingAndARollback(t *testing.T) {
+	t.Parallel()
+	c := newScalingCluster(t)
+	c.submit(c.file(40))
+	j := c.core.jobByKey[scaledJob]
+	c.submit(RemoveJob{Job: scaledJob})
+	require.Equal(t, deploySuperseded, j.rec.Scaling.GetState())
+
+	c = newScalingCluster(t)
+	c.submit(c.service(scaledJob, 2, `"instances":2`, `"update":{"strategy":"canary","steps":[{"instances":1,"manual":true}]}`))
+	c.pass(minute)
+	c.failNewTasks(true)
+	c.submit(SteerDeploy{Job: scaledJob, Action: SteerCancel})
+	require.Equal(t, deployRollingBack, c.latest().State)
+	undone := c.core.jobByKey[scaledJob].latest()
+	c.submit(RemoveJob{Job: scaledJob})
+	require.Equal(t, deploySuperseded, undone.rec.State)
+}
