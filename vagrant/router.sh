@@ -31,18 +31,18 @@ echo 'EXTRAOPTS="-S /run/haproxy-master.sock -f /etc/haproxy/hello.cfg"' >/etc/d
 		    # An expression, because the backend does not exist before the first deploy.
 		    use_backend %[str(web_devel_hello_http)]
 		backend schedulers
-		    option httpchk GET /readyz
-		    option allbackups
+		    option httpchk GET /healthz
+		    default-server inter 1s fall 2 on-marked-down shutdown-sessions
 	END
-	# Without ZooKeeper no scheduler is ready, but each still serves its last state.
+	# Prefer a ready scheduler. Without ZooKeeper none is, but each still serves its last state.
 	for machine in $MACHINES; do
+		echo "    use-server $machine if { srv_is_up(ready/$machine) }"
 		echo "    server $machine $machine:7300 check"
-		echo "    server $machine-backup $machine:7300 backup track alive/$machine"
 	done
-	echo "backend alive"
-	echo "    option httpchk GET /healthz"
+	echo "backend ready"
+	echo "    option httpchk GET /readyz"
 	for machine in $MACHINES; do
-		echo "    server $machine $machine:7300 check"
+		echo "    server $machine $machine:7300 check inter 1s fall 2"
 	done
 } >/etc/haproxy/haproxy.cfg
 
