@@ -75,7 +75,9 @@ func (t *task) isStoppedVoluntarily() bool {
 	_, isShortened := t.rec.KillGrace()
 	isForced := isShortened || t.killUrgent || t.isPastDeadline || t.rec.Infrastructure
 	rollout := t.job.inProgress()
-	isUnchecked := t.rec.UncheckedRestart || rollout != nil && rollout.rec.Unchecked && t.isOutgoing()
+	isInUncheckedDeploy := rollout != nil && rollout.rec.Unchecked && t.isOutgoing()
+	isUnchecked := t.rec.UncheckedRestart || isInUncheckedDeploy
 	wantsTraffic := !job.Paused && !job.Removing && job.Instances > 0
-	return wantsTraffic && !isForced && !isUnchecked && (t.wasRestarted() || t.isOutgoing())
+	makesWay := t.wasRestarted() || t.isOutgoing()
+	return wantsTraffic && makesWay && !isForced && !isUnchecked
 }

@@ -75,7 +75,8 @@ func (d demand) excusesUnconfirmed(t *task) bool {
 		return true
 	}
 	wasAlreadyStopped := t.stopping() && t.rec.StopAt < d.since
-	return d.isDeploy && (wasAlreadyStopped || isUnreachable && t.class.replaceAfter < 0)
+	isNeverGivenUp := isUnreachable && t.class.replaceAfter < 0
+	return d.isDeploy && (wasAlreadyStopped || isNeverGivenUp)
 }
 
 // findStoppingSurplus returns a confirmed task of a removed instance that has yet to end, or nil. A scale waits for

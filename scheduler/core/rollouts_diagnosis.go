@@ -119,8 +119,8 @@ func (ro *rollouts) diagnoseStep(r *rollout, step steps.Step) api.Diagnosis {
 		}
 		root := cmp.Or(r.diagnoseBalancer(number), ro.diagnoseAnnouncement(live), i.Diagnose(ro.now))
 		if r.job.awaitsRoom {
-			root.NextStep = "The only instance keeps serving until its new task has room beside it. Free some " +
-				"capacity, or set `update.max_unavailable` to 1 to accept an outage."
+			root.NextStep = "The only instance keeps serving, and there is no capacity for a second task. Free " +
+				"some, or set `update.max_unavailable` to 1 to accept an outage."
 		}
 		all = append(all, root)
 	}

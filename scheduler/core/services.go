@@ -73,7 +73,8 @@ func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	wasHeld := stop.Cause.IsUpdate() && t.rec.Ready && t.job.rec.StopWait != ""
 	sv.editTask(t).Successor = uint32(stop.Successor)
 	mayStillGetRequests := stop.Cause == reconcile.Yields && t.isWithheld() // the switch may be recent
-	if (stop.Cause.IsUnhurried() || mayStillGetRequests) && !t.job.rec.Paused {
+	hasTimeToDrain := stop.Cause.IsUnhurried() || mayStillGetRequests
+	if hasTimeToDrain && !t.job.rec.Paused {
 		sv.tasks.allowDrain(t)
 	}
 	sv.tasks.stop(t, reason)

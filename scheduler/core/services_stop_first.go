@@ -150,8 +150,9 @@ func (sv *services) fitsNowhere(t *task) bool {
 func (sv *services) pinnedNeedsCapacity(t, old *task) bool {
 	waited := sv.now - sv.awaitsCapacitySince(t, 0)
 	sv.touchAt(t.job, sv.now+capacityWait)
-	return t.Queued() && t.rec.Pin == old.rec.Agent && (waited >= capacityWait || t.Class().NeedsPortOf(old.rec)) &&
-		sv.placer.LacksRoom(t, waited)
+	awaitsSameAgent := t.Queued() && t.rec.Pin == old.rec.Agent
+	hasHadItsTime := waited >= capacityWait || t.Class().NeedsPortOf(old.rec)
+	return awaitsSameAgent && hasHadItsTime && sv.placer.LacksRoom(t, waited)
 }
 
 // scheduleCapacityCheck schedules a call of NeedsCapacity for a task that was just created beside
