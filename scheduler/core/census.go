@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -109,11 +110,10 @@ func (c *census) recordLost(id, reason string) {
 	}
 	delete(c.known, id)
 	c.forgetSuspicion(id)
-	delete(c.mesos.awaited, id)
-	isExpected := c.unreachable.shutDown[id] || c.placer.IsLeaving(id, c.wall()) || c.placer.IsDraining(rec.Host)
-	delete(c.unreachable.shutDown, id)
+	hasShutDown := c.connections.Apply(id, connection.Removed).From == connection.ShutDown
+	isExpected := hasShutDown || c.placer.IsLeaving(id, c.wall()) || c.placer.IsDraining(rec.Host)
 	if !isExpected {
-		c.unreachable.addAgent(id, c.now)
+		c.noteLoss(id, c.now)
 	}
 	c.delete(record.AgentKey(id))
 	c.emit(&record.Event{Type: "agent.lost", Agent: id, Host: rec.Host, Message: reason})
@@ -126,6 +126,7 @@ func (c *census) handleRemoved(id string) {
 	}
 	c.joining = slices.DeleteFunc(c.joining, func(a placement.Agent) bool { return a.ID == id })
 	c.recordLost(id, "the master removed it")
+	c.connections.Apply(id, connection.Removed) // the census may not have had it
 	c.queryUnreported(id)
 }
 

@@ -212,6 +212,8 @@ func (c *Core) fireTimers() {
 			c.offers.timer = 0 // Step calls adjustOffers in every step
 		case timerStrays:
 			c.placer.ExpireStrays()
+		case timerAbsence:
+			c.master.touchForAbsences()
 		case timerBacklog, timerLinger, timerOutage: // they only cause a step
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -64,7 +65,6 @@ func (m *master) handleSubscribed(e Subscribed) {
 	m.touchRollouts()
 	m.offers.large = largeLaunches{}
 	m.mesos.number++
-	m.mesos.awaited = map[string]bool{}
 	m.mesos.windows = newWindows(e.Window)
 	m.mesos.taskListing = taskListing{isSupported: e.ListsTasks}
 	m.tasks.resendKills()
@@ -91,7 +91,8 @@ func (m *master) handleDisconnected(reason string) {
 		})
 	}
 	m.census.reset()
-	m.mesos.subscribed, m.mesos.unreachable, m.mesos.overdue, m.mesos.recovered = false, nil, nil, nil
+	m.mesos.subscribed = false
+	m.connections.ApplyToAll(connection.Unsubscribed)
 	m.round, m.overdue, m.returned, m.toConfirm = round{}, taskScan{}, taskScan{}, nil
 	m.mesos.windows = windows{}
 	m.placer.ClearOffers()
@@ -112,7 +113,7 @@ func (m *master) continuePaced() {
 	m.trace.cluster(Applying)
 	more := m.tasks.sendQueuedKills()
 	m.markOverdueUnreachable()
-	if m.unreachable.hasNewLoss {
+	if m.outageSigns.hasNewLoss {
 		m.stepAt(m.now + 1) // for updateOutage
 	}
 	m.queryReturned()

@@ -1,10 +1,10 @@
 package core
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/core/outage"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -21,16 +21,31 @@ func (s *state) areAgentsReturning() bool {
 	return s.cluster.Outage != nil && s.outageState().Return.IsOngoing(s.now)
 }
 
+// outageSigns is what has happened since the last call of updateOutage.
+type outageSigns struct{ hasNewLoss, hasReturn bool }
+
+// noteLoss records that the master has lost an agent unexpectedly. A new leader knows only those with tasks.
+func (s *state) noteLoss(agent string, at int64) {
+	s.connections.RecordLoss(agent, at)
+	s.outageSigns.hasNewLoss = true
+}
+
+// noteSignOfLife records proof that the master has an agent, which need not have been lost.
+func (s *state) noteSignOfLife(agent string) {
+	if s.connections.ForgetLoss(agent) {
+		s.outageSigns.hasReturn = true
+	}
+}
+
 // updateOutage begins, continues or ends an outage after the inputs of a step.
 func (m *master) updateOutage() {
-	u := &m.unreachable
-	if u.hasNewLoss {
+	if m.outageSigns.hasNewLoss {
 		m.recordAgentLosses()
 	}
-	if u.hasReturn && m.cluster.Outage != nil {
+	if m.outageSigns.hasReturn && m.cluster.Outage != nil {
 		m.extendReturn()
 	}
-	u.hasNewLoss, u.hasReturn = false, false
+	m.outageSigns = outageSigns{}
 	if m.cluster.Outage != nil {
 		m.maybeEndOutage()
 	}
@@ -43,7 +58,7 @@ func (m *master) updateOutage() {
 // presentAgents counts the agents that the master has not given up on.
 func (m *master) presentAgents() int {
 	n := len(m.census.known)
-	for id := range m.unreachable.lostAgents {
+	for id := range m.connections.Losses {
 		if m.census.known[id] != nil {
 			n--
 		}
@@ -52,15 +67,16 @@ func (m *master) presentAgents() int {
 }
 
 func (m *master) recordAgentLosses() {
-	u := &m.unreachable
-	maps.DeleteFunc(u.lostAgents, func(id string, at int64) bool { return at < m.now-outage.Limit })
 	var recent []int64
-	for _, at := range u.lostAgents {
-		if at >= m.now-outage.Window {
+	for id, at := range m.connections.Losses {
+		switch {
+		case at >= m.now-outage.Window:
 			recent = append(recent, at)
+		case at < m.now-outage.Limit:
+			m.connections.ForgetLoss(id)
 		}
 	}
-	if len(recent) == 0 || len(u.byAgent) == 0 {
+	if len(recent) == 0 || len(m.unreachable.byAgent) == 0 {
 		return
 	}
 	if m.cluster.Outage == nil {
@@ -81,16 +97,16 @@ func (m *master) recordAgentLosses() {
 func (m *master) noteShutdown(t *task, end *Update) {
 	isRemoved := end.Reason == "AGENT_REMOVED" || end.State == MesosGoneByOperator
 	if isRemoved && m.census.known[t.rec.Agent] != nil {
-		m.unreachable.shutDown[t.rec.Agent] = true
+		m.applyToAgent(t.rec.Agent, connection.TaskRemoved)
 	}
 }
 
 // noteJoin records that the master has an agent that the census lacks. A leader that has inherited an outage does not
 // know which idle agents were lost, so it takes each for a return.
 func (s *state) noteJoin(id string) {
-	s.unreachable.removeAgent(id)
+	s.noteSignOfLife(id)
 	if rec := s.cluster.Outage; rec != nil && rec.Since < s.leader.ElectedAt {
-		s.unreachable.hasReturn = true
+		s.outageSigns.hasReturn = true
 	}
 }
 

@@ -1,5 +1,7 @@
 package core
 
+import "github.com/perigee-sched/perigee/scheduler/core/connection"
+
 // Timing of reconciliation, in ms. Core requeries missing tasks with exponential backoff. A new round starts
 // reconcileInterval after all tasks were reported. Responses share the stream with offers, so pending tasks get their
 // first offers before a round starts.
@@ -81,10 +83,10 @@ func (m *master) requeryUnreachable() {
 	if r.unreachableAt != 0 && m.now >= r.unreachableAt {
 		r.unreachableAt = 0
 		if m.returned.isDone() {
-			m.returned.agents = sortedKeys(m.mesos.unreachable)
+			m.returned.agents = m.givenUpAgents()
 		}
 	}
-	if r.unreachableAt == 0 && len(m.mesos.unreachable) > 0 {
+	if r.unreachableAt == 0 && m.connections.Any(connection.State.IsGivenUp) {
 		r.unreachableAt = m.now + unreachableInterval
 		m.timers.add(timer{at: r.unreachableAt, kind: timerReconcile})
 	}

@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -22,46 +23,19 @@ func (m *master) handleAgentList(list Agents) {
 	if list.OfferTimeout != m.mesos.offerTimeout {
 		m.mesos.offerTimeout, m.offers.holdUntil = list.OfferTimeout, 0
 	}
-	wereRecovered := m.mesos.recovered
-	m.awaitAgents(list)
-	m.mesos.overdue = make(map[string]bool, len(list.Overdue))
-	for _, id := range list.Overdue {
-		m.mesos.overdue[id] = true
-	}
+	m.applyList(list)
 	if m.overdue.isDone() {
 		m.overdue.agents = slices.Clone(list.Overdue)
 	}
-	for i := range list.Agents {
-		if a := &list.Agents[i]; a.Active {
-			m.markAgentReachable(a.ID)
-		} else {
-			m.mesos.awaited[a.ID] = true
-		}
-	}
-	for _, id := range list.Recovered {
-		m.mesos.awaited[id] = true
-	}
-	m.queryTimedOut(wereRecovered)
 	m.endTasksOfReplaced()
 	m.endInstancesOfReplaced(list.Agents)
 	m.maybeQueryStrays()
 }
 
-// queryTimedOut queries the tasks of the agents that a new master has stopped waiting for. It sends no update for
-// them, so they would look healthy until the next query of the reconciliation.
-func (m *master) queryTimedOut(wereRecovered map[string]bool) {
-	for _, id := range sortedKeys(wereRecovered) {
-		isStillKnown := m.mesos.recovered[id] || m.mesos.overdue[id] || m.placer.IsListed(id)
-		if !isStillKnown {
-			m.returned.agents = append(m.returned.agents, id)
-		}
-	}
-}
-
 // endTasksOfReplaced gives up the tasks that would wait forever for an agent that has returned with a new ID. The
 // master may have forgotten the old one, and then nobody can mark it as gone.
 func (m *master) endTasksOfReplaced() {
-	for _, id := range sortedKeys(m.mesos.unreachable) {
+	for _, id := range m.givenUpAgents() {
 		if !m.placer.IsReplaced(id) || m.overBudget() { // the next list continues
 			continue
 		}
@@ -117,49 +91,22 @@ func (u *Update) isFromConnectedAgent() bool {
 	return taskStateOf[u.State] != taskUnreachable && u.State != MesosGoneByOperator && u.State != MesosLost
 }
 
-// handleOffers notices unreachable agents that have sent an offer, and so have returned.
-func (m *master) handleOffers(offers []placement.Offer) {
-	m.confirmAgents(offers)
-	for i := range offers {
-		id := offers[i].Agent
-		m.markAgentReachable(id)
-		m.unreachable.removeAgent(id)
-		if m.cluster.Outage != nil && m.census.known[id] == nil {
-			m.noteJoin(id)
-		}
-	}
-}
-
 // markOverdueUnreachable marks the next tasks on overdue agents as unreachable. Their jobs' policies then apply, as
 // after any other loss of an agent.
 func (m *master) markOverdueUnreachable() {
-	for _, t := range m.scan(&m.overdue, maxTasksPerQuery, func(t *task) bool { return m.mesos.overdue[t.rec.Agent] }) {
+	for _, t := range m.scan(&m.overdue, maxTasksPerQuery, m.isOnOverdueAgent) {
 		if t.rec.State == taskUnreachable {
 			m.tasks.expireUnreachable(t)
 			continue
 		}
-		m.markAgentUnreachable(t)
 		m.transitionByUpdate(t, taskUnreachable, &Update{
 			Message: "its agent did not return to the new master in time, or was marked as gone; " +
 				"Mesos reports no status for it"})
 	}
 }
 
-// markAgentUnreachable remembers that the agent of a task is unreachable, so that its return is noticed.
-func (m *master) markAgentUnreachable(t *task) {
-	if m.mesos.unreachable == nil {
-		m.mesos.unreachable = map[string]bool{}
-	}
-	m.mesos.unreachable[t.rec.Agent] = true
-}
-
-func (m *master) markAgentReachable(id string) {
-	if m.mesos.unreachable[id] || m.mesos.awaited[id] {
-		delete(m.mesos.awaited, id)
-		delete(m.mesos.unreachable, id)
-		m.returned.agents = append(m.returned.agents, id)
-		m.tasks.resendKillsTo(id)
-	}
+func (s *state) isOnOverdueAgent(t *task) bool {
+	return s.connections.State(t.rec.Agent) == connection.Overdue
 }
 
 // queryReturned queries the unreachable and unreported tasks of agents that have returned. If the sign of their return

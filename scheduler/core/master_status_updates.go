@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -57,7 +58,7 @@ func (m *master) handleUpdate(u *Update) {
 		return // repeated
 	}
 	if t.rec.State == taskUnreachable && u.isFromConnectedAgent() {
-		m.unreachable.removeAgent(t.rec.Agent)
+		m.noteSignOfLife(t.rec.Agent)
 	}
 	if t.rec.IsPresumedLost() && !m.handlePresumedLost(t, u) {
 		return
@@ -83,7 +84,7 @@ func (m *master) handleUpdate(u *Update) {
 	}
 	switch {
 	case to == taskUnreachable:
-		m.markAgentUnreachable(t)
+		m.applyToAgent(t.rec.Agent, connection.TaskUnreachable)
 		t.endReportedAt = 0 // its agent sends the details once it is back
 	case u.Reason == reasonDraining:
 		m.offers.dismiss(m.placer.DismissOn(t.rec.Host))

@@ -60,8 +60,7 @@ func (ro *rollouts) restartDeadline(r *rollout) {
 // awaitsLostAgent reports whether an instance's agent is away, and nothing speaks against the version that the job
 // moves to. A per-agent service skips such agents instead, within update.failures.
 func (ro *rollouts) awaitsLostAgent(j *job) bool {
-	mayLackAgent := len(ro.absent)+len(ro.mesos.unreachable)+len(ro.unreachable.byAgent) > 0 ||
-		j.target().class.isStateful()
+	mayLackAgent := ro.isAnyAgentAway() || j.target().class.isStateful()
 	if !mayLackAgent || j.isPerAgent() {
 		return false
 	}

@@ -251,7 +251,7 @@ func (ro *rollouts) countLostAgent(t *task) {
 		return
 	}
 	wasStarting := t.rec.Pin != "" && t.rec.Started && t.rec.ReadyAt == 0 && !t.draining
-	isGone := ro.mesos.unreachable[t.rec.Agent] || !ro.placer.IsConnected(t.rec.Agent)
+	isGone := !ro.isConnected(t.rec.Agent)
 	isUnexplained := t.rec.State == taskLost && Causes[t.rec.Reason].By != ByOperator
 	if wasStarting && isGone && isUnexplained && !ro.isOutageBeyondDeploy(r) {
 		rec := ro.editRollout(r)
@@ -292,7 +292,7 @@ func (r *rollout) lostAgentsNote() string {
 // recordBarredHost records an instance that leaves a per-agent service after its deploy has stopped the old task,
 // since an operator has deactivated the agent in that moment.
 func (s *state) recordBarredHost(r *rollout, slot *slot) {
-	isDeactivated := s.placer.IsConnected(slot.agent) && s.placer.IsDeactivated(slot.agent)
+	isDeactivated := s.isConnected(slot.agent) && s.placer.IsDeactivated(slot.agent)
 	hasMadeWay := slot.state().Exit == instance.MadeWay && slot.wasTakenDown(r.deploy.rec.CreatedAt)
 	if isDeactivated && hasMadeWay && len(r.rec.BarredHosts) < maxSkipped {
 		rec := s.editRollout(r)

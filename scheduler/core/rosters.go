@@ -123,7 +123,7 @@ func (rs *rosters) keeps(j *job, s *slot, member bool) bool {
 		return member || s.find((*task).launched) != nil
 	case placement.Absent: // a task from before the service was per-agent may run elsewhere
 		isThere := func(t *task) bool { return t.launched() && t.rec.Agent == s.agent }
-		return member && (slices.ContainsFunc(s.live, isThere) || rs.mesos.recovered[s.agent])
+		return member && (slices.ContainsFunc(s.live, isThere) || rs.connections.State(s.agent).IsRecovering())
 	case placement.Unsupported: // a running task proves the report wrong
 		t := s.onVersion(cl.version())
 		return t != nil && t.launched()

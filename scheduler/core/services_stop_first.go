@@ -78,7 +78,7 @@ func (sv *services) CanRun(id string, version reconcile.Version) bool {
 // CanOverlap implements reconcile.Placement.
 func (sv *services) CanOverlap(id string, version reconcile.Version) bool {
 	old := sv.taskByID[id]
-	hasUnlistedAgents := len(sv.mesos.recovered) > 0 // they are reregistering with a new master
+	hasUnlistedAgents := sv.areAgentsRecovering() // they are reregistering with a new master
 	return hasUnlistedAgents || sv.placer.CanOverlap(old.job.classOf(version).placing, old.rec)
 }
 

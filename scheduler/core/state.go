@@ -42,10 +42,15 @@ func (s *state) touchAt(j *job, at int64) {
 // touchRollouts touches all jobs with a rollout or scaling, whose deadlines count from now on, and those whose stops
 // may have waited for the master. It uses timers, which have a budget in each step.
 func (s *state) touchRollouts() {
-	for _, key := range slices.Sorted(maps.Keys(s.jobByKey)) {
-		if j := s.jobByKey[key]; j.rollout != nil || j.isScaling() || j.rec.StopWait != "" {
-			s.timers.add(timer{at: s.now, kind: timerTouch, job: j})
+	var keys []string
+	for key, j := range s.jobByKey {
+		if j.rollout != nil || j.isScaling() || j.rec.StopWait != "" {
+			keys = append(keys, key)
 		}
+	}
+	slices.Sort(keys)
+	for _, key := range keys {
+		s.timers.add(timer{at: s.now, kind: timerTouch, job: s.jobByKey[key]})
 	}
 }
 

@@ -27,6 +27,7 @@ func (s *state) setTaskState(t *task, to record.TaskState, message, reason strin
 	rec.State, rec.StateAt = to, s.now
 	if t.isUnreachableInstance() {
 		s.unreachable.add(t)
+		s.noteLoss(rec.Agent, rec.StateAt)
 	}
 	rec.Message, rec.Reason = message, reason
 	s.missing.add(t, s.now)

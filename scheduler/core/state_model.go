@@ -280,16 +280,12 @@ type webhook struct {
 
 // subscription is this scheduler's subscription to a Mesos master.
 type subscription struct {
-	subscribed  bool
-	listed      bool // this leader has had a list of agents
-	since       int64
-	master      string
-	round       uint32          // reconciliation round; see task.updateRound
-	firstRound  uint32          // of this subscription
-	unreachable map[string]bool // agents with tasks that Mesos reported as unreachable
-	awaited     map[string]bool // agents that a list has shown as not connected, until they return or are removed
-	overdue     map[string]bool // by agent: see Agents.Overdue
-	recovered   map[string]bool // by agent: see Agents.Recovered
+	subscribed bool
+	listed     bool // this leader has had a list of agents
+	since      int64
+	master     string
+	round      uint32 // reconciliation round; see task.updateRound
+	firstRound uint32 // of this subscription
 
 	number       uint32 // counts this leader's subscriptions
 	windows      windows

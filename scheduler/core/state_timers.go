@@ -29,6 +29,7 @@ const (
 	timerStop                         // a stop of cluster-wide work expires
 	timerRelease                      // replace more of the tasks that the brake was delaying
 	timerOutage                       // an outage, or the return of its agents, may be over
+	timerAbsence                      // agents have become absent, or have returned
 	timerStrays                       // pinned tasks have waited long enough for Mesos to report strays
 	timerGone                         // task: Mesos reported it as gone, and it should have stopped by now
 	timerPreempt                      // check whether production tasks fit nowhere

@@ -3,6 +3,7 @@ package core
 import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -103,6 +104,8 @@ type state struct {
 	losses       losses
 	missing      missingTasks
 	unreachable  unreachableSet
+	connections  connection.Agents
+	outageSigns  outageSigns
 	pings        map[*task]pingState
 	hasPerAgent  bool // this leader has seen a per-agent service
 }
@@ -389,7 +392,9 @@ type master struct {
 	strays     map[string]int64 // tasks that should not be running: when to send the next KILL
 	cleanExits map[string]int64 // when executors exited with status 0
 
-	outageTimerAt int64 // of the last timerOutage, Unix ms
+	outageTimerAt    int64 // of the last timerOutage, Unix ms
+	absenceTouchAt   int64 // of the pending timerAbsence, Unix ms; 0 if there is none
+	absenceTouchedAt int64 // when the last one fired, Unix ms
 }
 
 // quarantines begins and ends quarantines, and handles the requests and status updates for quarantined objects.

@@ -66,6 +66,7 @@ func (ts *tasks) track(t *task) {
 	ts.placer.Track(t)
 	if t.isUnreachableInstance() {
 		ts.unreachable.add(t)
+		ts.noteLoss(t.rec.Agent, t.rec.StateAt)
 	}
 	if t.rec.IsPresumedLost() {
 		ts.addPresumedLost(t)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
@@ -26,7 +27,7 @@ func (ts *tasks) expireUnreachable(t *task) {
 		ts.timers.add(timer{at: due, kind: timerUnreachable, task: t})
 		return
 	}
-	if !ts.mesos.subscribed || t.updateRound < ts.mesos.round && !ts.mesos.overdue[t.rec.Agent] {
+	if !ts.mesos.subscribed || t.updateRound < ts.mesos.round && !ts.isOnOverdueAgent(t) {
 		return // reconciliation queries it, and handleUpdate calls this again
 	}
 	if t.mayOverlapReplacement() {
@@ -143,7 +144,7 @@ func (ts *tasks) isStillWanted(t *task) bool {
 func (m *master) handlePresumedLost(t *task, u *Update) (isBack bool) {
 	to := taskStateOf[u.State]
 	if to == taskUnreachable {
-		m.markAgentUnreachable(t)
+		m.applyToAgent(t.rec.Agent, connection.TaskUnreachable)
 		return false
 	}
 	isRunning := !to.Terminal() && to != taskKilling
@@ -249,12 +250,7 @@ type unreachableSet struct {
 	byAgent      map[string][]*task
 	byAddress    map[hostPort][]*task // those that were serving; one may have died unnoticed, and freed its port
 	presumedLost int
-	// lostAgents has when each agent was lost that has not returned, Unix ms. A new leader knows only those with tasks.
-	lostAgents map[string]int64
-	shutDown   map[string]bool // agents that are known to be down, until the census has lost them
-	hasNewLoss bool            // since the last call of updateOutage
-	hasReturn  bool            // likewise
-	lastFit    classFit
+	lastFit      classFit
 }
 
 type hostPort struct {
@@ -263,8 +259,7 @@ type hostPort struct {
 }
 
 func newUnreachableSet() unreachableSet {
-	return unreachableSet{byAgent: map[string][]*task{}, byAddress: map[hostPort][]*task{},
-		lostAgents: map[string]int64{}, shutDown: map[string]bool{}}
+	return unreachableSet{byAgent: map[string][]*task{}, byAddress: map[hostPort][]*task{}}
 }
 
 func (t *task) isUnreachableInstance() bool { return t.rec.State == taskUnreachable && t.run == nil }
@@ -278,7 +273,6 @@ func (u *unreachableSet) add(t *task) {
 			u.byAddress[key] = append(u.byAddress[key], t)
 		}
 	}
-	u.addAgent(t.rec.Agent, t.rec.StateAt)
 }
 
 func (u *unreachableSet) remove(t *task) {
@@ -295,22 +289,6 @@ func (u *unreachableSet) remove(t *task) {
 		} else {
 			delete(u.byAddress, key)
 		}
-	}
-}
-
-// addAgent records the loss of an agent. Mesos reports it for each task and for the agent, and the first time counts.
-func (u *unreachableSet) addAgent(id string, lostAt int64) {
-	if first, isKnown := u.lostAgents[id]; !isKnown || lostAt < first {
-		u.lostAgents[id] = lostAt
-	}
-	u.hasNewLoss = true
-}
-
-// removeAgent records a sign of life from an agent, which need not have been lost.
-func (u *unreachableSet) removeAgent(id string) {
-	if _, wasLost := u.lostAgents[id]; wasLost {
-		delete(u.lostAgents, id)
-		u.hasReturn = true
 	}
 }
 

@@ -42,13 +42,13 @@ func (vs *volumes) handleAgentList(list Agents) {
 		byID: map[string]sighting{}, byJob: map[string][]string{}, agents: map[string]bool{},
 		addresses: map[address]string{}, cloned: map[string]bool{}}
 	for i := range list.Agents {
-		if a := &list.Agents[i]; a.Storage != nil && vs.placer.IsConnected(a.ID) {
+		if a := &list.Agents[i]; a.Storage != nil && vs.isConnected(a.ID) {
 			vs.addSightings(&c, a)
 		}
 	}
 	if len(vs.storage.byID)+len(c.byID) > 0 {
 		for i := range list.Agents {
-			if a := &list.Agents[i]; vs.placer.IsConnected(a.ID) {
+			if a := &list.Agents[i]; vs.isConnected(a.ID) {
 				c.agents[a.ID] = (a.Total != placement.Amounts{})
 				if c.agents[a.ID] {
 					c.addresses[address{a.Host, a.URL}] = a.ID
@@ -137,7 +137,8 @@ func (vs *volumes) compareVolume(v *volume) {
 	case isReplaced, isShown && vs.userOf(v) == nil:
 	default:
 		v.isKnown, v.sentAt = false, 0
-		vs.setReachable(v, isConnected || vs.mesos.recovered[v.rec.Agent] && v.rec.UnreachableAt == 0)
+		isAwaited := vs.connections.State(v.rec.Agent).IsRecovering() && v.rec.UnreachableAt == 0
+		vs.setReachable(v, isConnected || isAwaited)
 		return
 	}
 	vs.setReachable(v, true)

@@ -137,7 +137,7 @@ func (vs *volumes) withChoice(d placement.Demand, t *task) placement.Demand {
 			d.Orphans = append(d.Orphans, v.rec.Host)
 		}
 	}
-	if len(vs.mesos.recovered) > 0 && t.job.statefulInstances() > 1 &&
+	if vs.areAgentsRecovering() && t.job.statefulInstances() > 1 &&
 		vs.now < d.Since+placement.ChoiceTimeout(t.class.spec) {
 		d.Wait = "a volume never moves, so it waits for the agents that have yet to return to the new Mesos master"
 	}
@@ -146,7 +146,7 @@ func (vs *volumes) withChoice(d placement.Demand, t *task) placement.Demand {
 
 // agentObstacle returns why the agent of a volume runs no task for it, whatever it offers, or "".
 func (vs *volumes) agentObstacle(v *volume) string {
-	switch isConnected := vs.placer.IsConnected(v.rec.Agent); {
+	switch isConnected := vs.isConnected(v.rec.Agent); {
 	case v.rec.State == volumeLost, !isConnected && v.rec.UnreachableAt != 0:
 		return v.describe(v.rec.Trouble())
 	case !isConnected:

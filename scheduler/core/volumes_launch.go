@@ -88,7 +88,7 @@ func (vs *volumes) creationObstacle(set *volumeSet, cl *class, specs []api.Volum
 		return ""
 	case len(set.all)+len(specs) > maxKeptVolumes:
 		return fmt.Sprintf("gets no new volume, since a job keeps at most %d: remove orphaned ones", maxKeptVolumes)
-	case len(vs.cluster.Restores) > 0 && len(vs.mesos.recovered) > 0:
+	case len(vs.cluster.Restores) > 0 && vs.areAgentsRecovering():
 		return "gets no new volume until all agents have returned to the new Mesos master, since one may have a " +
 			"volume that the restored backup lacks"
 	}

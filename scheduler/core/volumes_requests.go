@@ -334,7 +334,7 @@ func (a *admission) Volumes(job string) (all []admit.VolumeState) {
 
 func (a *admission) LargestVolume(disk api.DiskType) (size int64, known bool) {
 	size, known = a.placer.LargestVolume(disk)
-	return size, known && len(a.mesos.recovered) == 0
+	return size, known && !a.areAgentsRecovering()
 }
 
 func (a *admission) VolumeGrowth(spec *api.Spec, instances int) int64 {

@@ -68,19 +68,17 @@ type agent struct {
 	otherRole     string
 	active        bool // as reported by the master; true while unknown
 	reactivated   bool // an offer has made it active since the master's last list
-	// listedDeactivated means that an operator, and no outage, has made it inactive. An offer does not clear it.
-	listedDeactivated bool
-	listed            bool // in the master's last list
-	registered        bool // listed or offered, and not removed since
-	listedBarred      Barred
-	mesosBarred       Barred // barred, apart from a user's hold
-	maintenance       Window
-	images            Images
-	lastResort        bool   // see Placer.SetLastResort
-	isSuspect         bool   // see Placer.SetSuspect
-	failingUntil      int64  // see Placer.NoteOutcome
-	held              string // reason for a user's hold, "" if there is none
-	barred            Barred // see updateBarred
+	listed        bool // in the master's last list
+	registered    bool // listed or offered, and not removed since
+	listedBarred  Barred
+	mesosBarred   Barred // barred, apart from a user's hold
+	maintenance   Window
+	images        Images
+	lastResort    bool   // see Placer.SetLastResort
+	isSuspect     bool   // see Placer.SetSuspect
+	failingUntil  int64  // see Placer.NoteOutcome
+	held          string // reason for a user's hold, "" if there is none
+	barred        Barred // see updateBarred
 
 	offers       []Offer
 	since        int64 // when the oldest offer came, Unix ms
@@ -263,7 +261,6 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		a := p.agent(known.ID, known.Host, known.URL)
 		p.setAttributes(a, known.Host, known.Attributes)
 		a.total, a.active, a.listed, a.listedBarred = known.Total, known.Active, true, known.Barred
-		a.listedDeactivated = known.Barred == BarredDeactivated
 		a.maintenance, a.totalPorts, a.reactivated = known.Maintenance, known.TotalPorts, false
 		a.storage.listed, a.storage.setAside = known.Storage, known.Storage.setAside()
 		a.otherRole = known.OtherRole
@@ -287,11 +284,11 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	return joined
 }
 
-// AbsentAgents yields the IDs of the agents that are disconnected or missing, and have tasks that are not unreachable.
-func (p *Placer) AbsentAgents(yield func(id string) bool) {
+// OccupiedAgents yields the IDs of the agents with tasks that are not unreachable.
+func (p *Placer) OccupiedAgents(yield func(id string) bool) {
 	seemsAlive := func(r resident) bool { return r.task.Record().State != record.TaskState_TASK_STATE_UNREACHABLE }
 	for _, a := range p.all {
-		if !p.IsConnected(a.id) && slices.ContainsFunc(a.residents, seemsAlive) && !yield(a.id) {
+		if slices.ContainsFunc(a.residents, seemsAlive) && !yield(a.id) {
 			return
 		}
 	}
@@ -304,6 +301,12 @@ func (p *Placer) Size() int { return len(p.agents) }
 func (p *Placer) IsListed(agent string) bool {
 	a := p.agents[agent]
 	return a != nil && a.listed
+}
+
+// IsRegistered reports whether an agent was in the master's last list, or has made an offer that may be newer.
+func (p *Placer) IsRegistered(agent string) bool {
+	a := p.agents[agent]
+	return a != nil && a.registered
 }
 
 // IsReplaced reports whether the master lists another agent at the address of one that it no longer has.

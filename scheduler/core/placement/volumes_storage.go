@@ -90,12 +90,6 @@ func (a *agent) reservable() Amounts {
 	return free
 }
 
-// IsConnected reports whether an agent is registered with the master and connected to it.
-func (p *Placer) IsConnected(agent string) bool {
-	a := p.agents[agent]
-	return a != nil && a.registered && (a.active || a.listedDeactivated)
-}
-
 // IsDeactivated reports whether an operator has deactivated a connected agent in Mesos.
 func (p *Placer) IsDeactivated(agent string) bool {
 	return p.agents[agent].mesosBarred == BarredDeactivated
