@@ -46,6 +46,9 @@ func (w *world) checkCounts() {
 		}
 	}
 	for _, a := range c.placer.Agents() {
+		if c.isConnected(a.ID) && a.Unregistered {
+			t.Fatalf("%s is connected, but the placer has lost it", a.ID)
+		}
 		if agents[a.ID] != a.Tasks {
 			t.Fatalf("%s has %d tasks, but the placer counts %d", a.ID, agents[a.ID], a.Tasks)
 		}

@@ -13,7 +13,8 @@ import (
 
 func (s *state) outageState() outage.State {
 	rec := s.cluster.Outage
-	return outage.State{Since: s.countsFrom(rec.GetSince()), Agents: int(rec.GetAgents()),
+	return outage.State{Since: s.countsFrom(rec.GetSince()), LastLossAt: s.countsFrom(rec.GetLastLossAt()),
+		Agents: int(rec.GetAgents()),
 		Return: outage.Return{From: rec.GetReturnFrom(), Until: rec.GetReturnUntil()}}
 }
 
@@ -118,14 +119,15 @@ func (m *master) extendReturn() {
 
 func (m *master) maybeEndOutage() {
 	state := m.outageState()
-	if len(m.unreachable.byAgent) == 0 || state.IsOver(m.presentAgents(), m.now) {
+	due := state.EndsAt(outage.Cluster{Present: m.presentAgents(), Unreachable: m.unreachable.count,
+		Spared: m.unreachable.spared}, m.now)
+	if due <= m.now {
 		m.editCluster().Outage = nil
 		m.touchAffectedByOutage()
 		return
 	}
-	due := state.Since + outage.Limit
 	if m.areAgentsReturning() {
-		due = state.Return.Until
+		due = min(due, state.Return.Until)
 	}
 	if due != m.outageTimerAt {
 		m.outageTimerAt = due
@@ -141,36 +143,24 @@ func (s *state) touchAffectedByOutage() {
 	s.touchRollouts()
 }
 
-// isSparedByOutage reports whether an outage postpones the loss of a task that would be killed if it returned. It does
-// while that would cost an endpoint, and gain no replacement.
-func (s *state) isSparedByOutage(t *task) bool {
-	if s.cluster.Outage == nil || !t.rec.Waits.GetWasServing() || t.stopping() {
-		return false
-	}
-	r := t.job.rollout
-	// A deploy stops an old per-agent task when its turn comes, but it would wait for a new one.
-	holdsUpDeploy := r != nil && !r.rec.Paused && t.class.version() == t.job.target().class.version()
-	isIrreplaceable := t.job.isPerAgent() && !holdsUpDeploy && !t.draining
-	return isIrreplaceable || s.lacksAgentsInOutage(t.job)
-}
-
-// lacksAgentsInOutage reports whether an outage keeps a service from starting any task for now.
+// lacksAgentsInOutage reports whether an outage keeps a service from starting any task for now: agents are returning,
+// or only a lost one could run it. The outage is not to blame for a version that none of its agents could run either.
 func (s *state) lacksAgentsInOutage(j *job) bool {
 	if s.cluster.Outage == nil {
 		return false
 	}
 	cl, last := j.target().class, &s.unreachable.lastFit
 	if last.class != cl || last.step != s.step {
-		*last = classFit{cl, s.step, s.placer.FitsConnectedAgent(cl.placing)}
+		*last = classFit{cl, s.step, s.placer.NeedsLostAgent(cl.placing, int(s.cluster.Outage.Agents))}
 	}
-	return s.areAgentsReturning() || !last.fits
+	return s.areAgentsReturning() || last.needsLostAgent
 }
 
 // classFit caches a scan of all agents, which each task of a service would repeat.
 type classFit struct {
-	class *class
-	step  uint64
-	fits  bool
+	class          *class
+	step           uint64
+	needsLostAgent bool
 }
 
 // isHeldForReturn reports whether a pending task stays out of the queue, since the one that it replaces may be about to
@@ -229,7 +219,7 @@ func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason)
 // deploy had not reached, or had finished with. Its version is then not the cause.
 func (s *state) isOutageBeyondDeploy(r *rollout) bool {
 	j, version := r.job, r.deploy.class.version()
-	if s.cluster.Outage == nil || s.placer.FitsConnectedAgent(r.deploy.class.placing) {
+	if s.cluster.Outage == nil || !s.placer.NeedsLostAgent(r.deploy.class.placing, int(s.cluster.Outage.Agents)) {
 		return false
 	}
 	return j.hasLiveTask(func(t *task) bool {

@@ -77,9 +77,9 @@ func (s *state) keepPlaceOfCrashed(t *task) {
 }
 
 // placeOfCrashed returns the place that is kept for the pending restart of a crashed task. restart may be nil.
-func (sv *services) placeOfCrashed(old *record.KeptPlace, restart *task) []placement.Kept {
+func (s *state) placeOfCrashed(old *record.KeptPlace, restart *task) []placement.Kept {
 	isAwaited := restart != nil && !restart.launched() && !restart.isWithheld() && !restart.isPinned()
-	if !isAwaited || restart.job.rollout == nil || sv.isPlaceTaken(old, restart) {
+	if !isAwaited || restart.job.rollout == nil || s.isPlaceTaken(old, restart) {
 		return nil
 	}
 	return []placement.Kept{{Agent: old.Agent, Instance: restart.rec.Instance, Class: restart.class.placing,
@@ -87,8 +87,8 @@ func (sv *services) placeOfCrashed(old *record.KeptPlace, restart *task) []place
 }
 
 // isPlaceTaken reports whether another instance has started on the agent and version of a task since that has ended.
-func (sv *services) isPlaceTaken(old *record.KeptPlace, restart *task) bool {
-	for resident := range sv.placer.Residents(old.Agent) {
+func (s *state) isPlaceTaken(old *record.KeptPlace, restart *task) bool {
+	for resident := range s.placer.Residents(old.Agent) {
 		t := resident.(*task)
 		isAlike := t.job == restart.job && t.class.version() == restart.class.version()
 		if isAlike && t.rec.LaunchedAt >= old.EndedAt {
@@ -136,30 +136,30 @@ func (sv *services) preferDisplaced(j *job) {
 
 // placesOf returns the places that are kept since a task was stopped. They expire after one deadline for the deploy
 // and one for its rollback.
-func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (places []placement.Kept) {
-	s, d := j.slot(number), j.deploy(old.Deploy)
-	if !j.wantsInstance(number) || d == nil || s.serving() != nil {
+func (s *state) placesOf(j *job, number uint32, old *record.KeptPlace) (places []placement.Kept) {
+	slot, d := j.slot(number), j.deploy(old.Deploy)
+	if !j.wantsInstance(number) || d == nil || slot.serving() != nil {
 		return nil
 	}
 	if old.NextAgent == "" {
-		return sv.placeOfCrashed(old, s.onVersion(d.class.version()))
+		return s.placeOfCrashed(old, slot.onVersion(d.class.version()))
 	}
 	if old.EndedAt != 0 {
-		expiry := sv.countsFrom(old.EndedAt) + 2*j.target().class.spec.Update.Deadline.Millis()
-		if expiry <= sv.now {
+		expiry := s.countsFrom(old.EndedAt) + 2*j.target().class.spec.Update.Deadline.Millis()
+		if expiry <= s.now {
 			return nil
 		}
-		sv.touchAt(j, expiry)
+		s.touchAt(j, expiry)
 	}
 	next, isLaunched := j.target().class, false
 	if old.IsRestart {
 		next = cmp.Or(j.classOf(d.class.version()), next)
 	}
 	wasWithheld := j.rec.IsWithheld(&record.Task{Deploy: old.Deploy})
-	if t := cmp.Or(s.onVersion(next.version()), s.newest()); t != nil && t.isWithheld() == wasWithheld {
+	if t := cmp.Or(slot.onVersion(next.version()), slot.newest()); t != nil && t.isWithheld() == wasWithheld {
 		next, isLaunched = t.class, t.launched()
 	}
-	if t := s.find(func(t *task) bool { return t.rec.Id == old.Task }); t != nil && !t.launched() { // see keepPlaceFor
+	if t := slot.find(func(t *task) bool { return t.rec.Id == old.Task }); t != nil && !t.launched() { // see keepPlaceFor
 		next, isLaunched = t.class, false
 	}
 	for _, agent := range slices.Compact([]string{old.NextAgent, old.Agent}) {
@@ -168,7 +168,7 @@ func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (plac
 		if agent == old.Agent && j.rollout != nil {
 			k.Rollback = d.class.placing
 		}
-		for _, t := range s.live {
+		for _, t := range slot.live {
 			if t.rec.Agent == agent {
 				k.Occupant, k.Stopping = t.class.placing, t.stopping()
 			}

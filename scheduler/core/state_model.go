@@ -124,6 +124,7 @@ type task struct {
 	placement.TaskState
 
 	replaceAt     int64               // when it may be replaced if it is unreachable; 0 while not known
+	placeCheckAt  int64               // see findPlaceAfterLoss; Unix ms
 	acceptingIn   uint32              // number of the subscription in which its ACCEPT is in flight, or 0
 	stoppingIndex int32               // 1 + its index in tasks.stopping, or 0
 	updateRound   uint32              // last reconciliation round with an update for it
@@ -140,7 +141,7 @@ type task struct {
 	// The small fields are together, which saves padding.
 	retentionState
 	listedMissing      bool          // is in state.missing
-	isSpared           bool          // see isSparedByOutage
+	isSpared           bool          // see checkLoss
 	draining           bool          // its machine is being drained
 	isPastDeadline     bool          // of that drain
 	foundNoRoom        bool          // while it was pending; see services.isUnplaced

@@ -72,6 +72,7 @@ type budget struct {
 
 	instanceChanges    int // see takeInstanceChange
 	unreachableChanges int // see reviewUnreachable
+	lossVisits         int // see findPlaceAfterLoss
 
 	congested  bool // see Congested
 	jobRemoved bool // retention must purge removed jobs' records from its lists, in one pass

@@ -34,8 +34,9 @@ func (ts *tasks) expireUnreachable(t *task) {
 		ts.presumeLost(t)
 		return
 	}
-	t.isSpared = ts.isSparedByOutage(t)
-	if t.isSpared {
+	nextAgent, isSpared := ts.checkLoss(t)
+	ts.unreachable.setSpared(t, isSpared)
+	if isSpared {
 		return // reviewUnreachable calls this again
 	}
 	if t.run == nil && !t.stopping() {
@@ -48,6 +49,9 @@ func (ts *tasks) expireUnreachable(t *task) {
 		}
 	}
 	ts.declareLost(t)
+	if nextAgent != "" {
+		ts.placer.Keep(t.job.siblings, ts.placesOf(t.job, t.rec.Instance, ts.addPlace(t, nextAgent)))
+	}
 }
 
 // declareLost ends an unreachable task.
@@ -191,7 +195,7 @@ func (ts *tasks) takeBack(t *task) {
 
 // handleReturn handles a task that is no longer unreachable, and has not ended.
 func (ts *tasks) handleReturn(t *task, wasUnconfirmedEndpoint bool) {
-	t.replaceAt, t.isSpared = 0, false
+	t.replaceAt = 0
 	if t.stopping() && t.rec.State != taskKilling { // the master has dropped its KILLs
 		t.killBackoff, t.killNext = 0, 0
 		ts.kill(t)
@@ -232,8 +236,8 @@ func (ts *tasks) reviewUnreachable(j *job) {
 		before := t.rec
 		if t.rec.IsPresumedLost() && !ts.isStillWanted(t) {
 			ts.declareLost(t)
-		} else if t.isSpared && !ts.isSparedByOutage(t) {
-			t.isSpared = false
+		} else if t.isSpared {
+			ts.unreachable.setSpared(t, false)
 			ts.expireUnreachable(t)
 		}
 		if t.live() {
@@ -249,7 +253,9 @@ func (ts *tasks) reviewUnreachable(j *job) {
 type unreachableSet struct {
 	byAgent      map[string][]*task
 	byAddress    map[hostPort][]*task // those that were serving; one may have died unnoticed, and freed its port
+	count        int
 	presumedLost int
+	spared       int // see checkLoss
 	lastFit      classFit
 }
 
@@ -265,6 +271,7 @@ func newUnreachableSet() unreachableSet {
 func (t *task) isUnreachableInstance() bool { return t.rec.State == taskUnreachable && t.run == nil }
 
 func (u *unreachableSet) add(t *task) {
+	u.count++
 	t.job.unreachable++
 	u.byAgent[t.rec.Agent] = append(u.byAgent[t.rec.Agent], t)
 	if t.rec.Waits.GetWasServing() {
@@ -276,7 +283,9 @@ func (u *unreachableSet) add(t *task) {
 }
 
 func (u *unreachableSet) remove(t *task) {
+	u.count--
 	t.job.unreachable--
+	u.setSpared(t, false)
 	if rest := withoutTask(u.byAgent[t.rec.Agent], t); rest != nil {
 		u.byAgent[t.rec.Agent] = rest
 	} else {

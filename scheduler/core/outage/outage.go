@@ -9,6 +9,9 @@ const (
 	Window = 5 * 60_000
 	// Limit is how long an outage, and an unconfirmed endpoint, lasts at most. It covers a night.
 	Limit = 12 * 60 * 60_000
+	// ShrinkAfter is how long an outage outlasts its last loss or return if only the tasks that it spares are left.
+	// Mesos cannot tell a cluster that has shrunk for good from a master that still has a few of its agents.
+	ShrinkAfter = 30 * 60_000
 	// minAgents keeps the failure of a single machine from counting as an outage.
 	minAgents = 2
 )
@@ -18,15 +21,35 @@ func Begins(lost, remaining int) bool { return lost >= minAgents && lost > remai
 
 // State describes an outage in progress.
 type State struct {
-	Since  int64
-	Agents int // before it
-	Return Return
+	Since      int64
+	LastLossAt int64
+	Agents     int // before it
+	Return     Return
 }
 
-// IsOver reports whether an outage has ended, now that a number of agents is present.
-func (s State) IsOver(present int, now int64) bool {
-	areMostBack := 2*present > s.Agents
-	return now >= s.Since+Limit || (areMostBack && !s.Return.IsOngoing(now))
+// Cluster is what the end of an outage depends on.
+type Cluster struct {
+	Present     int // agents that the master has not given up on
+	Unreachable int // tasks of services
+	Spared      int // those of them that only the outage keeps from being lost
+}
+
+// EndsAt returns when an outage ends unless the cluster changes. The time is not after now if it is over.
+func (s State) EndsAt(c Cluster, now int64) int64 {
+	limit := s.Since + Limit
+	areMostBack := 2*c.Present > s.Agents
+	mayHaveShrunk := c.Present > 0 && c.Spared == c.Unreachable
+	switch {
+	case c.Unreachable == 0:
+		return now
+	case areMostBack && s.Return.IsOngoing(now):
+		return min(limit, s.Return.Until)
+	case areMostBack:
+		return now
+	case mayHaveShrunk:
+		return min(limit, max(s.LastLossAt, s.Return.Until)+ShrinkAfter)
+	}
+	return limit
 }
 
 // Return is the period in which agents return, one by one. Replacements wait for its end, or the first agents would be

@@ -15,12 +15,24 @@ func TestBegins(t *testing.T) {
 	require.True(t, Begins(2, 1))
 }
 
-func TestState_IsOver(t *testing.T) {
-	s := State{Agents: 10, Return: Return{}.Extended(hour)}
-	require.False(t, s.IsOver(9, hour+89*second), "the last one is awaited")
-	require.True(t, s.IsOver(6, hour+90*second))
-	require.False(t, s.IsOver(5, 12*hour-1))
-	require.True(t, s.IsOver(0, 12*hour))
+func TestState_EndsAt(t *testing.T) {
+	quiet := State{Agents: 10, LastLossAt: minute}
+	returning := State{Agents: 10, LastLossAt: minute, Return: Return{}.Extended(hour)}
+	for name, e := range map[string]struct {
+		state   State
+		cluster Cluster
+		want    int64
+	}{
+		"nothing is unreachable":  {returning, Cluster{}, hour},
+		"most are back":           {quiet, Cluster{Present: 6, Unreachable: 1}, hour},
+		"the last one is awaited": {returning, Cluster{Present: 9, Unreachable: 1}, hour + 90*second},
+		"half are back":           {quiet, Cluster{Present: 5, Unreachable: 2, Spared: 1}, 12 * hour},
+		"only spared tasks":       {quiet, Cluster{Present: 4, Unreachable: 2, Spared: 2}, 31 * minute},
+		"and a recent return":     {returning, Cluster{Present: 4, Unreachable: 2, Spared: 2}, 91*minute + 30*second},
+		"no agent at all":         {quiet, Cluster{Unreachable: 2, Spared: 2}, 12 * hour},
+	} {
+		require.Equal(t, e.want, e.state.EndsAt(e.cluster, hour), name)
+	}
 }
 
 func TestReturn_EndsDespiteAFlappingAgent(t *testing.T) {

@@ -4,11 +4,26 @@ import (
 	"slices"
 )
 
-// FitsConnectedAgent reports whether some agent that the master has contact with could run a class if it were idle.
-func (p *Placer) FitsConnectedAgent(cl *Class) bool {
-	return slices.ContainsFunc(p.all, func(a *agent) bool {
-		return a.registered && a.active && a.total.Max(a.free).covers(cl.need) && cl.meets(a)
-	})
+// NeedsLostAgent reports whether a class fits no agent that can take tasks, but may fit another. The cluster has had a
+// number of agents, and any of them that is unknown now may fit.
+func (p *Placer) NeedsLostAgent(cl *Class, agents int) bool {
+	known, mayFit := 0, false
+	note := func(a *agent) {
+		known++
+		mayFit = mayFit || a.total == (Amounts{}) || cl.fitsIdle(a)
+	}
+	for _, a := range p.all {
+		if a.registered && a.active && cl.fitsIdle(a) {
+			return false
+		}
+		note(a)
+	}
+	for _, m := range p.missing {
+		if p.agents[m.id] == nil {
+			note(m.agent)
+		}
+	}
+	return mayFit || known < agents
 }
 
 // IsDisplaced reports whether a launched task that placement has not counted for a while would now break a limit or

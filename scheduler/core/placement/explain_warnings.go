@@ -66,9 +66,11 @@ func (p *Placer) misspellingHint(cl *Class) string {
 // FitsIdleAgent reports whether some agent could run a class if it were idle, and not held. That is assumed while the
 // size of none is known.
 func (p *Placer) FitsIdleAgent(cl *Class) bool {
-	suffices := func(a *agent) bool { return a.total.covers(cl.need) && cl.meets(a) }
-	return !p.KnowsSizes() || slices.ContainsFunc(p.all, suffices)
+	return !p.KnowsSizes() || slices.ContainsFunc(p.all, cl.fitsIdle)
 }
+
+// fitsIdle reports whether an agent could run a class if it were idle. Whether a task has a place now is for CheckStop.
+func (cl *Class) fitsIdle(a *agent) bool { return a.total.Max(a.free).covers(cl.need) && cl.meets(a) }
 
 // KnowsSizes reports whether the total resources of any agent are known.
 func (p *Placer) KnowsSizes() bool {
