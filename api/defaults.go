@@ -98,6 +98,9 @@ func (s *Spec) setServiceDefaults() {
 	}
 	s.Restart = s.Restart.withDefaults()
 	s.Update = s.Update.withDefaults()
+	if !s.IsStateful() { // otherwise it depends on how far a deploy has come
+		setDefault(&s.Update.OnFailure, FailureRollsBack)
+	}
 	switch {
 	case s.Autoscale != nil:
 		s.Autoscale = s.Autoscale.withDefaults()

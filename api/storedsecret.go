@@ -24,6 +24,8 @@ type SecretVersion struct {
 	Changed []string  `json:"changed"` // names of the fields that were set in this version
 	By      string    `json:"by"`      // who created the version
 	At      time.Time `json:"at"`      // when it was created
+	// Number of the earlier version whose values it has; absent unless a rollback created it.
+	Restores uint32 `json:"restores,omitempty"`
 }
 
 // SecretUser is a job that uses a stored secret.
@@ -47,11 +49,19 @@ type SecretRequest struct {
 	Force  bool              `json:"force,omitempty"`  // remove fields even if jobs or repositories use them
 }
 
-// WrittenSecret is the response to a SecretRequest.
+// SecretRollbackRequest stores the values of an earlier version of a secret as a new version.
+type SecretRollbackRequest struct {
+	To    uint32 `json:"to,omitempty"`    // number of the version; by default the one before the newest
+	Force bool   `json:"force,omitempty"` // remove fields that it lacks even if jobs or repositories use them
+}
+
+// WrittenSecret is the response to a SecretRequest or a SecretRollbackRequest.
 type WrittenSecret struct {
 	Name    string `json:"name"`    // name of the secret
 	Version uint32 `json:"version"` // number of its newest version
 	Changed bool   `json:"changed"` // false when the secret had these values before
+	// After a rollback: number of the earlier version whose values the secret has.
+	Restores uint32 `json:"restores,omitempty"`
 	// Jobs that use the fields that were set, and when they get the new version.
 	Users []SecretUser `json:"users,omitempty"`
 }

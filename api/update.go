@@ -26,7 +26,7 @@ type OnFailure string
 
 // The reactions to a failure.
 const (
-	FailureRollsBack OnFailure = "rollback" // instances return to the earlier spec (the default)
+	FailureRollsBack OnFailure = "rollback" // instances return to the earlier spec
 	FailurePauses    OnFailure = "pause"    // the deploy pauses until a user decides
 	FailureStops     OnFailure = "stop"     // the deploy ends; instances stay on the spec that they run
 )
@@ -58,8 +58,10 @@ type Update struct {
 	Retries *int `json:"retries,omitempty"`
 	// How many instances may fail more often than `retries` before the deploy fails; 0 by
 	// default.
-	Failures  Portion   `json:"failures,omitempty"`
-	OnFailure OnFailure `json:"on_failure,omitempty"` // what happens to a deploy that fails; rollback by default
+	Failures Portion `json:"failures,omitempty"`
+	// What happens to a deploy that fails. By default it is rolled back, but stops if the new version has started on a
+	// persistent volume.
+	OnFailure OnFailure `json:"on_failure,omitempty"`
 	// Names of sidecars whose crashes do not count against a deploy, such as a log shipper.
 	IgnoreSidecars []string `json:"ignore_sidecars,omitempty" mask:"none"`
 	// The deploy pauses unless `perigee pulse` or the API confirms at least this often that it may continue.
@@ -145,7 +147,6 @@ func (u *Update) withDefaults() *Update {
 	setDefault(&u.Deadline, DefaultUpdateDeadline)
 	u.Retries = orDefault(u.Retries, DefaultUpdateRetries)
 	setDefault(&u.Failures, "0")
-	setDefault(&u.OnFailure, FailureRollsBack)
 	steps := u.Steps
 	u.Steps = nil
 	for i, s := range steps {

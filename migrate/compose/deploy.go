@@ -166,7 +166,7 @@ func (s *service) setUpdate(c *types.UpdateConfig) {
 		u.Batch = api.Portions{api.Portion(strconv.FormatUint(*n, 10))}
 	}
 	switch c.FailureAction {
-	case "pause":
+	case "pause", "rollback":
 		u.OnFailure = api.OnFailure(c.FailureAction)
 	case "continue":
 		u.Failures = "100%"

@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
@@ -95,7 +94,7 @@ func (gs *groups) observeMembers(g *deployGroup) []group.Member {
 		m.HasSpec = rec.SupersededBy != "" && gs.hasSpecOf(g, i, j)
 		if back := j.deploy(rec.Back); back != nil {
 			m.IsBack = back.runsLike(j.target())
-			m.KeepsData = g.rec.State == deployRollingBack && j.forbidsDowngradeTo(back.class)
+			m.KeepsData = g.rec.State == deployRollingBack && j.forbidsDowngrade(j.target().class, back.class)
 		}
 		if d := gs.latestDeploy(g, rec); d != nil {
 			m.Latest = observeDeploy(j, d)
@@ -104,24 +103,14 @@ func (gs *groups) observeMembers(g *deployGroup) []group.Member {
 	return all
 }
 
-// forbidsDowngradeTo reports whether a later version than old has opened the job's persistent volumes, and the job's
-// policy leaves a rollback to a person.
-func (j *job) forbidsDowngradeTo(old *class) bool {
-	current := j.target().class
-	sharesVolumes := j.kind() == api.KindService && current.isStateful() && old.isStateful()
-	if !sharesVolumes || current.spec.Update.OnFailure == api.FailureRollsBack {
-		return false
-	}
-	isUpgraded := func(s *slot) bool { return s.state().Volumes > old.version() }
-	return j.stableVersion() > old.version() || slices.ContainsFunc(j.slots, isUpgraded)
-}
-
 func observeDeploy(j *job, d *deploy) group.Deploy {
 	out := group.Deploy{Number: d.rec.Number, State: d.rec.State, Reason: d.rec.Reason}
 	out.AwaitsResume = j.awaitsResume(d.rec.Number)
 	out.IsInterruptible = d.isMovingForward() && (out.AwaitsResume || j.beforeRollout() == nil)
 	if d.rec.State == deployFailed && !d.rec.AwaitsBefore() {
-		out.StaysFailed = j.rec.Stable != 0 || d.class.spec.Update.OnFailure != api.FailureRollsBack
+		// With a stable deploy, it has had its chance to roll back: its policy or forbidsDowngrade has ruled that out.
+		policy := d.class.spec.Update.OnFailure
+		out.StaysFailed = j.rec.Stable != 0 || policy == api.FailureStops || policy == api.FailurePauses
 	}
 	return out
 }

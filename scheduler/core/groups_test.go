@@ -114,6 +114,7 @@ func TestGroup_DoesNotDowngradeDataAgainstItsPolicy(t *testing.T) {
 		version         int
 		want            record.DeployState
 	}{
+		{"default", "", 2, keeps},
 		{"stop", "stop", 2, keeps},
 		{"pause", "pause", 2, keeps},
 		{"rollback", "rollback", 2, returns},

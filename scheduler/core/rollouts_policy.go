@@ -66,7 +66,7 @@ func (r *rollout) isUnregistered(instance uint32) bool {
 
 // rollsBackOnFailure reports whether a failure rolls the instances back to an earlier deploy.
 func (r *rollout) rollsBackOnFailure() bool {
-	return r.policy.OnFailure == api.FailureRollsBack && r.fallback() != nil
+	return r.policy.OnFailure == api.FailureRollsBack && r.fallback() != nil && !r.keepsData()
 }
 
 // countFailed returns how many of n instances the deploy has given up on. example is the first one whose tasks failed,

@@ -36,6 +36,10 @@ func (ro *rollouts) failDeploy(r *rollout, cause string, root api.Diagnosis) {
 		ro.failWithoutUndoing(r, cause)
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
+	case r.policy.OnFailure == api.FailureRollsBack && r.keepsData():
+		why := r.describeKeptData()
+		ro.recordConsequence(d, ", and was not rolled back, "+why)
+		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances))+"; not rolled back, "+why)
 	case r.policy.OnFailure == api.FailureRollsBack:
 		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+ro.noRollbackReason(d))

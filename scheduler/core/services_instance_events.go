@@ -34,7 +34,8 @@ func (s *state) recordInstanceLaunch(t *task) {
 		}
 	}
 	if t.class.isStateful() {
-		s.applyToInstance(t.job, t.rec.Instance, instance.OpenedVolumes{Version: t.class.version()})
+		found := cmp.Or(t.job.slot(t.rec.Instance).state().LastWriter(), t.job.stableVersion())
+		s.applyToInstance(t.job, t.rec.Instance, instance.OpenedVolumes{Version: t.class.version(), Found: found})
 	}
 }
 
@@ -73,6 +74,9 @@ func (s *state) recordInstanceEnd(t *task) {
 	}
 	if t.rec.LaunchedAt != 0 && !t.wasExcused() {
 		events = append(events, instance.Ended{Deploy: t.job.rec.LastDeploy, WasStopped: t.stopping()})
+	}
+	if t.mayHaveWritten() {
+		events = append(events, instance.WroteVolumes{})
 	}
 	s.applyToInstance(t.job, t.rec.Instance, events...)
 	s.startPlaceExpiry(t)

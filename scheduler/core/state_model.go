@@ -92,7 +92,8 @@ type class struct {
 	binder       *binder      // see class.bind
 	graph        *flow.Graph  // of a workflow; see class.tasksGraph
 	volumes      []api.Volume // the persistent ones
-	rollsSecrets bool         // new versions of its secrets are deployed
+	storage      *storage
+	rollsSecrets bool // new versions of its secrets are deployed
 
 	preflights     preflight.Checks
 	preemptionWait preemptionWait
@@ -149,6 +150,7 @@ type task struct {
 	killUrgent         bool          // a user waits for this one task, so its next KILL ignores the window
 	isKillHeld         bool          // see holdKill
 	mayHaveRun         bool          // see markUnreported
+	hasFullAccount     bool          // see givesFullAccount
 	relaunched         bool          // another task has taken over its attempt
 	usesCachedExecutor bool          // its executor starts from its agent's cached copy
 	upstream           upstreamState // its state in its load balancer

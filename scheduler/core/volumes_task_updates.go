@@ -13,6 +13,7 @@ func (s *state) recordVolumeUse(t *task, u *Update) {
 	if !t.class.isStateful() {
 		return
 	}
+	t.hasFullAccount = u.givesFullAccount(t)
 	ran := u.State == MesosRunning || u.State == MesosFinished || u.Report != nil && u.Report.Exited
 	// The master also reports tasks as running while their agent is disconnected, but not once they were unreachable.
 	isReachable := u.Source == SourceExecutor || u.State == MesosRunning && t.rec.State == taskUnreachable

@@ -9,11 +9,12 @@
 package record
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -140,6 +141,7 @@ type Instance struct {
 	Basis      InstanceBasis          `protobuf:"varint,4,opt,name=basis,proto3,enum=perigee.record.v1.InstanceBasis" json:"basis,omitempty"`
 	Fallback   uint32                 `protobuf:"varint,5,opt,name=fallback,proto3" json:"fallback,omitempty"` // generation
 	Volumes    uint32                 `protobuf:"varint,6,opt,name=volumes,proto3" json:"volumes,omitempty"`   // generation
+	Writer     uint32                 `protobuf:"varint,15,opt,name=writer,proto3" json:"writer,omitempty"`    // generation
 	Served     uint32                 `protobuf:"varint,7,opt,name=served,proto3" json:"served,omitempty"`     // generation
 	Exit       InstanceExit           `protobuf:"varint,8,opt,name=exit,proto3,enum=perigee.record.v1.InstanceExit" json:"exit,omitempty"`
 	LeftAt     int64                  `protobuf:"varint,9,opt,name=left_at,proto3" json:"left_at,omitempty"`
@@ -221,6 +223,13 @@ func (x *Instance) GetFallback() uint32 {
 func (x *Instance) GetVolumes() uint32 {
 	if x != nil {
 		return x.Volumes
+	}
+	return 0
+}
+
+func (x *Instance) GetWriter() uint32 {
+	if x != nil {
+		return x.Writer
 	}
 	return 0
 }
@@ -378,7 +387,7 @@ var File_scheduler_record_instance_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_instance_proto_rawDesc = "" +
 	"\n" +
-	"\x1fscheduler/record/instance.proto\x12\x11perigee.record.v1\"\xd5\x03\n" +
+	"\x1fscheduler/record/instance.proto\x12\x11perigee.record.v1\"\xed\x03\n" +
 	"\bInstance\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1e\n" +
@@ -388,6 +397,7 @@ const file_scheduler_record_instance_proto_rawDesc = "" +
 	"\x05basis\x18\x04 \x01(\x0e2 .perigee.record.v1.InstanceBasisR\x05basis\x12\x1a\n" +
 	"\bfallback\x18\x05 \x01(\rR\bfallback\x12\x18\n" +
 	"\avolumes\x18\x06 \x01(\rR\avolumes\x12\x16\n" +
+	"\x06writer\x18\x0f \x01(\rR\x06writer\x12\x16\n" +
 	"\x06served\x18\a \x01(\rR\x06served\x123\n" +
 	"\x04exit\x18\b \x01(\x0e2\x1f.perigee.record.v1.InstanceExitR\x04exit\x12\x18\n" +
 	"\aleft_at\x18\t \x01(\x03R\aleft_at\x12\x16\n" +

@@ -9,11 +9,12 @@
 package record
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -90,8 +91,9 @@ type SecretVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	At            int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
-	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`         // who set it
-	Fields        []*SecretField         `protobuf:"bytes,4,rep,name=fields,proto3" json:"fields,omitempty"` // by name
+	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`              // who set it
+	Fields        []*SecretField         `protobuf:"bytes,4,rep,name=fields,proto3" json:"fields,omitempty"`      // by name
+	Restores      uint32                 `protobuf:"varint,5,opt,name=restores,proto3" json:"restores,omitempty"` // of a rollback: number of the version whose values it has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -152,6 +154,13 @@ func (x *SecretVersion) GetFields() []*SecretField {
 		return x.Fields
 	}
 	return nil
+}
+
+func (x *SecretVersion) GetRestores() uint32 {
+	if x != nil {
+		return x.Restores
+	}
+	return 0
 }
 
 type SecretField struct {
@@ -267,12 +276,13 @@ const file_scheduler_record_secret_proto_rawDesc = "" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12<\n" +
-	"\bversions\x18\x03 \x03(\v2 .perigee.record.v1.SecretVersionR\bversions\"\x7f\n" +
+	"\bversions\x18\x03 \x03(\v2 .perigee.record.v1.SecretVersionR\bversions\"\x9b\x01\n" +
 	"\rSecretVersion\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x126\n" +
-	"\x06fields\x18\x04 \x03(\v2\x1e.perigee.record.v1.SecretFieldR\x06fields\"3\n" +
+	"\x06fields\x18\x04 \x03(\v2\x1e.perigee.record.v1.SecretFieldR\x06fields\x12\x1a\n" +
+	"\brestores\x18\x05 \x01(\rR\brestores\"3\n" +
 	"\vSecretField\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\rR\x03set\"0\n" +

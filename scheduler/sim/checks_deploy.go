@@ -103,6 +103,7 @@ func (c *checks) deployWritten(before, after *record.Deploy) {
 	}
 	c.coverDeploy(before, after)
 	c.checkBeforeWritten(before, after)
+	c.checkDataKept(before, after)
 	c.deploys.jobs[after.Job] = true
 	name := fmt.Sprintf("deploy %d of %s", after.Number, after.Job)
 	if before != nil {

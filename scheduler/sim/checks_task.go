@@ -72,6 +72,7 @@ func (tc *taskChecks) resetEntry() {
 }
 
 func (c *checks) taskWritten(before, after *record.Task) {
+	c.observeVolumeWriter(after)
 	c.coverTask(before, after)
 	tc := &c.tasks
 	tc.changed = append(tc.changed, after)

@@ -33,6 +33,7 @@ type volumeChecks struct {
 	mayErase          map[string]bool // a task has verified it, or a user has forced its removal
 	reattachRequested map[slot]bool
 	lastSpec          map[string]*parsedSpec // of its last task, unless it has been orphaned since
+	hasRun            map[deployID]bool      // the journal has had a running task of it with volumes
 }
 
 // diskVolume is a volume that exists on an agent.
@@ -48,7 +49,8 @@ func purposeOf(r *mesosapi.Resource) string {
 func newVolumeChecks() volumeChecks {
 	return volumeChecks{onDisk: map[string]*diskVolume{}, recorded: map[string]bool{}, givenUp: map[string]bool{},
 		removalRequested: map[string]bool{}, retired: map[string]bool{}, lastUsed: map[string]string{},
-		mayErase: map[string]bool{}, reattachRequested: map[slot]bool{}, lastSpec: map[string]*parsedSpec{}}
+		mayErase: map[string]bool{}, reattachRequested: map[slot]bool{}, lastSpec: map[string]*parsedSpec{},
+		hasRun: map[deployID]bool{}}
 }
 
 // resetAfterRestore forgets what neither the backup nor an agent knows.
@@ -58,6 +60,7 @@ func (vc *volumeChecks) resetAfterRestore(restored map[string]*record.Volume) {
 	}
 	clear(vc.retired)
 	clear(vc.lastSpec)
+	clear(vc.hasRun)
 	maps.DeleteFunc(vc.lastUsed, func(_, id string) bool { return vc.onDisk[id] == nil })
 }
 

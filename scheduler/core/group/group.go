@@ -32,8 +32,8 @@ type Member struct {
 	HasSpec bool
 	// IsBack means that the job has the spec that it had before the group.
 	IsBack bool
-	// KeepsData means that a newer version has opened the job's persistent volumes, and that its policy rules out an
-	// automatic rollback.
+	// KeepsData means that a newer version may have changed the job's persistent volumes, and that its spec does not
+	// ask for a rollback in spite of that.
 	KeepsData bool
 }
 
@@ -46,7 +46,7 @@ type Deploy struct {
 	AwaitsResume bool
 	// IsInterruptible means that it is in progress, and is neither a rollback nor running update.before.
 	IsInterruptible bool
-	// StaysFailed means that it has failed, and that its policy or a failed rollback keeps the job from returning.
+	// StaysFailed means that it has failed, and that its policy, its data or a failed rollback keeps the job there.
 	StaysFailed bool
 }
 

@@ -38,10 +38,11 @@ func nextBack(g *record.Group, members []Member) Action {
 	return Action{Kind: End, State: rolledBack, Reason: reason}
 }
 
-const keepsDataReason = "is left unchanged: it has persistent volumes, and its update.on_failure is not rollback"
+const keepsDataReason = "is left unchanged: it has persistent volumes, whose data its new version may have changed; " +
+	"`perigee rollback` returns it to the old version, if that can read the data"
 
 // undo returns the next action for a member that the group has changed. Only a person's cancel of the whole group
-// overrules a policy that protects data.
+// overrules the protection of data.
 func (m Member) undo(g *record.Group) (Kind, string) {
 	kind, reason := m.undoChange(g)
 	isCancelled := g.EndedBy != "" && g.FailedJob == ""

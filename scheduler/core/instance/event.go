@@ -56,11 +56,27 @@ func (e Stays) apply(s State) State {
 }
 
 // OpenedVolumes means that a task was launched with the instance's persistent volumes.
-type OpenedVolumes struct{ Version Version }
+type OpenedVolumes struct {
+	Version Version
+	// Found is the last writer before the task, or none if that is unknown.
+	Found Version
+}
 
 func (e OpenedVolumes) apply(s State) State {
 	s = Moved{To: e.Version}.apply(s)
 	s.Volumes = e.Version
+	s.Writer = e.Found
+	if e.Found == e.Version {
+		s.Writer = none
+	}
+	return s
+}
+
+// WroteVolumes means that the task that has opened the volumes has ended, and that it may have started a process.
+type WroteVolumes struct{}
+
+func (WroteVolumes) apply(s State) State {
+	s.Writer = none
 	return s
 }
 
@@ -82,7 +98,9 @@ func (e Ended) apply(s State) State {
 // but its volumes are the same.
 type ScaledAway struct{}
 
-func (ScaledAway) apply(s State) State { return State{Committed: s.Committed, Volumes: s.Volumes} }
+func (ScaledAway) apply(s State) State {
+	return State{Committed: s.Committed, Volumes: s.Volumes, Writer: s.Writer}
+}
 
 // Settled means that a deploy has succeeded or a rollback is complete. That ends all commitments up to its version.
 type Settled struct{ Through Version }
@@ -97,6 +115,7 @@ func (e Settled) apply(s State) State {
 	}
 	if s.Volumes <= e.Through {
 		s.Volumes = none
+		s.Writer = none
 	}
 	return s
 }

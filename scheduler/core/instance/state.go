@@ -25,6 +25,8 @@ type State struct {
 	Fallback Version
 	// Volumes is the version that last opened its persistent volumes. An earlier one may not understand their data.
 	Volumes Version
+	// Writer is the version whose data they still have, while no task of Volumes has ended that may have changed it.
+	Writer Version
 
 	// Served is the version of the last task that served it, or none if no task has.
 	Served Version
@@ -69,6 +71,9 @@ func Serving(v Version, hasVolumes bool) State {
 
 // WasTakenDown reports whether Perigee stopped the last task that served.
 func (s State) WasTakenDown() bool { return s.Exit == Stopped || s.Exit == Paused || s.Exit == MadeWay }
+
+// LastWriter returns the last version whose ended tasks may have changed the persistent volumes.
+func (s State) LastWriter() Version { return cmp.Or(s.Writer, s.Volumes) }
 
 // BeforeItsTurn returns the version to run until a deploy reaches the instance. stable may be none.
 func (s State) BeforeItsTurn(stable Version) Version { return cmp.Or(s.Volumes, s.Fallback, stable) }

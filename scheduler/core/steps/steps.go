@@ -6,6 +6,7 @@
 package steps
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,6 +49,7 @@ func isBounce(d *record.Deploy) bool { return d.Kind == record.DeployKind_DEPLOY
 
 func updateOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *api.Update {
 	u := *spec.Update
+	u.OnFailure = cmp.Or(u.OnFailure, api.FailureRollsBack) // core makes the exception for persistent volumes
 	switch {
 	case d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE && !rec.IsBefore(): // it only waits for missing instances
 		u.Batch, u.Pulse = api.Portions{"100%"}, 0

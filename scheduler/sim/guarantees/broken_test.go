@@ -9,7 +9,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-var fullDiskReport = encode(api.Report{Phase: api.PhaseEnd, MachineFault: true})
+var fullDiskReport = encode(api.Report{Phase: api.PhaseEnd, MachineFault: true,
+	Startup: &api.StartupTimes{Unfinished: api.StartupFetch}})
 
 // breakage is a machine that is up, but fails its tasks.
 type breakage struct {

@@ -27,6 +27,11 @@ func (w *world) finish() {
 		w.settle()
 	}
 	w.passHolds()
+	if d := w.latest(); d.State == failed && d.keepsData { // even the fix has failed, so the user decides
+		w.request(core.RollBack{Job: serviceKey})
+		w.settle()
+		w.passHolds()
+	}
 	if w.tolerated > 0 && w.rollout == nil && slices.ContainsFunc(slices.Collect(w.wanted), w.isLeftBehind) {
 		w.deployNext(false)
 		w.settle()

@@ -71,6 +71,7 @@ func (w *world) observeDeploy(rec *record.Deploy) {
 			progressAt: w.now, sizeBefore: w.sizeAtRequest, restoresSize: w.wasSteady})
 	}
 	d := w.deploys[rec.Number-1]
+	w.observeData(d, rec)
 	d.Deploy = rec
 	d.hasSucceeded = d.hasSucceeded || d.State == succeeded
 	d.isUndone = d.isUndone || d.State == rollingBack || d.State == rolledBack || d.State == cancelled
@@ -103,6 +104,9 @@ func (w *world) observeTask(rec *record.Task) {
 		t.agent = w.agent(t.Host)
 		t.agent.wasUsed = true
 		w.observeOverlap(t)
+	}
+	if t.agent != nil && t.process == nil && (t.isUnreachable() || t.State == record.TaskState_TASK_STATE_LOST) {
+		w.instances[t.Instance].mayHaveRun = t.version
 	}
 	if t.hasCrashed() {
 		w.checkBlame(t)
@@ -148,6 +152,7 @@ func (w *world) observeProcess(p *process) {
 	}
 	in := &w.instances[p.task.Instance]
 	in.lastLaunched = p.version
+	in.lastStarted, in.mayHaveRun = p.version, noVersion
 	in.floor = p.version
 	in.home = p.agent
 }

@@ -62,6 +62,9 @@ func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 	} else if d.version == secondVersion {
 		onFailure = w.phase.update["on_failure"]
 	}
+	if onFailure == nil && d.keepsData {
+		onFailure = "stop"
+	}
 	isFollowed := (onFailure == "pause") == (d.State == inProgress) && (onFailure == nil) == d.isUndone
 	if d.mayBeRescue { // it either stops, or is undone
 		isFollowed = d.State != inProgress

@@ -45,6 +45,7 @@ type deploy struct {
 
 	hasSucceeded   bool // even if it was rolled back or superseded later
 	isUndone       bool // its rollback has begun
+	keepsData      bool // it has failed after a new version may have started on a persistent volume
 	isSwitchedBack bool // the earlier set has got the traffic again
 	beganPaused    bool // nothing ran, so it moves all instances at once
 	isRescue       bool // it is a rollback, and none of the tasks that it has to replace is ready
@@ -95,6 +96,8 @@ type instance struct {
 	lastCrashed  *task   // of those that have served; may be nil
 	lastEnded    *task   // may be nil
 	lastLaunched version
+	lastStarted  version // whose command has last run, since a deploy or rollback last completed
+	mayHaveRun   version // of a later task, if its agent was lost during its start
 	crashes      [maxVersions]int
 	isResuming   bool      // it has not been ready since its job was paused
 	home         *agent    // of its last process
@@ -173,5 +176,6 @@ func (w *world) target() version {
 }
 
 func (w *world) isStoppedByFailure(d *deploy) bool {
-	return d.State == failed && d.version == secondVersion && w.phase.update["on_failure"] == "stop"
+	asksToStop := d.version == secondVersion && w.phase.update["on_failure"] == "stop"
+	return d.State == failed && (asksToStop || d.keepsData)
 }

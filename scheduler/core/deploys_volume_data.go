@@ -1,0 +1,114 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// A version may be unable to read the data that a later one has left on a persistent volume. So only a person starts it
+// there. Perigee cannot see writes: it counts a task as a writer unless it knows that none of its processes has started.
+
+// forbidsDowngrade reports whether Perigee must leave it to a person to take a service from one spec back to an earlier
+// one. It decides both for a failed deploy and for a failed group.
+func (j *job) forbidsDowngrade(from, to *class) bool {
+	if j.kind() != api.KindService || !to.isStateful() {
+		return false
+	}
+	if isDecided := from.spec.Update.OnFailure == api.FailureRollsBack; isDecided {
+		return false
+	}
+	isUpgrade := func(writer reconcile.Version) bool {
+		if writer <= to.version() {
+			return false
+		}
+		cl := j.classOf(writer)
+		return cl == nil || !equalExcept(*cl.unit.Full, *to.unit.Full, (*api.Spec).ClearInPlace)
+	}
+	// The instances have forgotten the versions up to the stable one.
+	isStableUpgrade := isUpgrade(j.stableVersion()) && j.deploy(j.rec.Stable).class.isStateful()
+	return isStableUpgrade || slices.ContainsFunc(j.slots, func(s *slot) bool { return isUpgrade(s.lastWriter()) })
+}
+
+// keepsData reports whether a rollout that fails stays as it is, since a rollback would downgrade data.
+func (r *rollout) keepsData() bool {
+	if r.deploy.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK { // its fallback is the newer version
+		return false
+	}
+	return r.fallback() != nil && r.job.forbidsDowngrade(r.deploy.class, r.fallback().class)
+}
+
+// describeKeptData says why a rollout is not rolled back, and what a person can do. It follows "not rolled back, ".
+func (r *rollout) describeKeptData() string {
+	return fmt.Sprintf("since a newer version may have changed the data on its persistent volumes: deploy a fix, "+
+		"or run `perigee rollback %s --to %d` if that version can read the data", r.job.rec.Key, r.fallback().rec.Number)
+}
+
+// lastWriter returns the last version that may have changed the instance's volumes. None stands for the stable one.
+func (s *slot) lastWriter() reconcile.Version {
+	if i := slices.IndexFunc(s.live, (*task).mayHaveWritten); i >= 0 {
+		return s.live[i].class.version()
+	}
+	return s.state().LastWriter()
+}
+
+// mayHaveWritten reports whether a process of a task may have started on persistent volumes.
+func (t *task) mayHaveWritten() bool {
+	rec := t.rec
+	switch {
+	case !t.class.isStateful() || rec.LaunchedAt == 0:
+		return false
+	case t.hasStartedProcess():
+		return true
+	case rec.State.Terminal():
+		return !t.hasFullAccount
+	case rec.State == taskUnreachable, t.class.storage.isUnreachable(t):
+		return true
+	}
+	return !t.awaitsInputs()
+}
+
+// awaitsInputs reports whether a launched task was last seen waiting for its image, secrets or artifacts. One that has
+// nothing to wait for may start its command before a kill reaches it.
+func (t *task) awaitsInputs() bool {
+	switch spec := t.class.spec; t.rec.StartupStage {
+	case record.StartupStage_STARTUP_STAGE_SECRETS:
+		return true
+	case record.StartupStage_STARTUP_STAGE_FETCH:
+		return len(spec.Artifacts) > 0
+	default:
+		return !t.rec.Started && spec.NeedsImages()
+	}
+}
+
+// hasStartedProcess reports whether a task is known to have reached its command, a setup step, a sidecar or a hook.
+func (t *task) hasStartedProcess() bool {
+	rec, spec := t.rec, t.class.spec
+	if rec.RunningAt != 0 || rec.Exited || rec.StartupStage == record.StartupStage_STARTUP_STAGE_DONE {
+		return true
+	}
+	hasOtherProcesses := len(spec.Setup) > 0 || len(spec.Sidecars) > 0 || len(spec.After) > 0
+	return hasOtherProcesses && rec.StartupStage == record.StartupStage_STARTUP_STAGE_SETUP
+}
+
+// givesFullAccount reports whether an update ends a task, and shows how far its start had come. The end of a lost agent
+// or of a killed executor does not, since their last updates may be missing.
+func (u *Update) givesFullAccount(t *task) bool {
+	if u.State == MesosUnknown {
+		return t.rec.State == taskLaunching // the launch never arrived
+	}
+	if !taskStateOf[u.State].Terminal() {
+		return false
+	}
+	if u.Source == SourceExecutor {
+		return u.Report != nil && u.Report.Startup != nil
+	}
+	// An agent sends updates in order, so those of an executor would have come first.
+	isInOrder := u.Source == SourceAgent && len(u.UUID) > 0
+	wasRejected := u.State == MesosError || u.State == MesosDropped
+	hadNoExecutor := !t.rec.Started && (t.rec.State == taskLaunching || t.rec.State == taskStaging)
+	return hadNoExecutor && (isInOrder || wasRejected)
+}
