@@ -22,7 +22,7 @@ func (s *state) isConnected(agent string) bool { return s.connections.State(agen
 // areAgentsRecovering reports whether the last list of agents was incomplete, since a new master waited for some.
 func (s *state) areAgentsRecovering() bool { return s.connections.Any(connection.State.IsRecovering) }
 
-// isAnyAgentAway reports in constant time whether any agent with tasks is absent or unreachable.
+// isAnyAgentAway reports in constant time whether any agent is absent or unreachable.
 func (s *state) isAnyAgentAway() bool {
 	return len(s.absent)+len(s.unreachable.byAgent) > 0 || s.connections.Any(connection.State.IsGivenUp)
 }
