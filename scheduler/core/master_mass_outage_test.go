@@ -91,7 +91,8 @@ func TestOutage_GivesUpAStopFirstTaskOnlyForAPlace(t *testing.T) {
 		c := newStorageCluster(t, 3)
 		c.must(c.service(frontend, e.cpus, all+e.rule, stopsFirst, replacedEarly))
 		tasks := c.ready(frontend)
-		c.partitionRacks(true, "r2", "r3")
+		c.cutOff("r2", true) // so that all tasks ask for a place in the same step
+		c.partitionRacks(true, "r3")
 		require.Len(t, c.ready(frontend), 2+e.replaced, name)
 		require.Equal(t, 4-e.replaced, c.unconfirmed(), name)
 		c.partitionRacks(false, "r2", "r3")
