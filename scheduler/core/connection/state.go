@@ -114,13 +114,9 @@ type Transition struct{ From, To State }
 
 // IsReturn reports whether the agent is back. The master may have dropped its KILLs, and not know all of its tasks.
 func (t Transition) IsReturn() bool {
-	switch t.From {
-	case Deactivated:
-		return t.To == Connected
-	case Disconnected, Recovered, Overdue, Unreachable:
-		return t.To.IsConnected()
-	}
-	return false
+	wasAway := t.From == Disconnected || t.From == Recovered || t.From.IsGivenUp()
+	isReactivated := t.From == Deactivated && t.To == Connected
+	return isReactivated || (wasAway && t.To.IsConnected())
 }
 
 // IsTimeout reports whether a new master has stopped waiting for the agent. It sends no update for its tasks.
