@@ -47,7 +47,7 @@ func (w outage) awaitShown(job, command, text string) {
 func TestCutOffMaster(t *testing.T) {
 	w := beginOutage(t)
 	job := w.JobName("shop")
-	w.Must("deploy", w.JobFile("shop", e2e.Shop+"unreachable: {replace_after: 3s}\n"))
+	w.Must("deploy", "--yes", w.JobFile("shop", e2e.Shop+"unreachable: {replace_after: 3s}\n"))
 	before, _ := w.LiveTasks(job)
 	url := w.Balance(job)
 
@@ -71,13 +71,33 @@ func TestCutOffMaster(t *testing.T) {
 	}
 }
 
+func TestCutOffMaster_KeepsStopFirstTasksWithoutAPlace(t *testing.T) {
+	w := beginOutage(t)
+	const rest = "1000\ninstances: 3\nlimits: {host: 1}\nunreachable: {replace_after: 3s}\n"
+	exclusive, ordinary := w.JobName("exclusive"), w.JobName("ordinary")
+	w.Must("deploy", "--yes", w.JobFile("exclusive", sleeper+rest+"update: {stop_first: true}\n"))
+	w.Must("deploy", "--yes", w.JobFile("ordinary", sleeper+rest))
+	before, _ := w.LiveTasks(exclusive)
+
+	for _, a := range w.cluster.Real.Agents[1:] {
+		require.NoError(t, syscall.Kill(a.PID(), syscall.SIGSTOP))
+	}
+	w.Await(ordinary, "replace_after has passed", func() bool { return w.GetJob(ordinary).Tasks.Pending == 2 })
+	require.Equal(t, 2, w.GetJob(exclusive).Tasks.Unreachable)
+
+	w.signalAgents(syscall.SIGCONT)
+	w.AwaitReady(exclusive, len(before))
+	after, _ := w.LiveTasks(exclusive)
+	require.ElementsMatch(t, before, after)
+}
+
 func TestPowerCut(t *testing.T) {
 	const fillers = 21 // enough for replacements to be slowed down
 	w := beginOutage(t)
 	job, filler := w.JobName("shop"), w.Team+"/devel/filler"
 	w.DeployText(fmt.Sprintf("job: %s\nkind: service\ninstances: %d\ncommand: exec sleep 1000\n"+
 		"resources: {cpus: 0.05, memory: 16MiB}\n", filler, fillers))
-	w.Must("deploy", w.JobFile("shop", e2e.Shop))
+	w.Must("deploy", "--yes", w.JobFile("shop", e2e.Shop))
 	url := w.Balance(job)
 
 	w.signalAgents(syscall.SIGSTOP)
@@ -98,7 +118,7 @@ const sleeper = "job: JOB\nkind: service\nresources: {cpus: 0.1, memory: 16MiB}\
 func TestSilentPartition_PassesNoDeploy(t *testing.T) {
 	w := beginOutage(t)
 	job := w.JobName("quiet")
-	w.Must("deploy", "--detach", w.JobFile("quiet", sleeper+"1000\nready: {after: 6s}\n"))
+	w.Must("deploy", "--yes", "--detach", w.JobFile("quiet", sleeper+"1000\nready: {after: 6s}\n"))
 	w.Await(job, "the task runs", func() bool { return w.GetJob(job).Tasks.Running == 1 })
 	w.signalAgents(syscall.SIGSTOP)
 	w.Await(job, "the task is unreachable", func() bool { return w.GetJob(job).Tasks.Unreachable == 1 })
@@ -111,8 +131,8 @@ func TestWithoutMaster_ViewsSaySinceWhen(t *testing.T) {
 	const warning = "not connected to a Mesos master, since "
 	w := beginOutage(t)
 	job := w.JobName("quiet")
-	w.Must("deploy", w.JobFile("quiet", sleeper+"1000\n"))
-	w.Must("deploy", w.JobFile("batch", strings.Replace(sleeper, "service", "batch", 1)+"1000\n"))
+	w.Must("deploy", "--yes", w.JobFile("quiet", sleeper+"1000\n"))
+	w.Must("deploy", "--yes", w.JobFile("batch", strings.Replace(sleeper, "service", "batch", 1)+"1000\n"))
 	waiter := w.StartCommand("run", w.JobName("batch"), "--wait")
 	require.NoError(t, w.cluster.Real.KillMaster())
 	w.awaitShown(job, "status", warning)
@@ -125,13 +145,13 @@ func TestDeactivatedAgent_KeepsItsTask(t *testing.T) {
 	w := beginOutage(t)
 	const settings = "\ninstances: 3\nlimits: {host: 1}\nupdate: {stop_first: true}\n"
 	job := w.JobName("single")
-	w.Must("deploy", w.JobFile("single", sleeper+"1000"+settings))
+	w.Must("deploy", "--yes", w.JobFile("single", sleeper+"1000"+settings))
 	for _, task := range w.AllTasks(job) {
 		err := w.cluster.Operate(map[string]any{"type": "DEACTIVATE_AGENT",
 			"deactivate_agent": map[string]any{"agent_id": map[string]string{"value": task.Agent}}}, nil)
 		require.NoError(t, err)
 	}
-	w.Must("deploy", "--detach", w.JobFile("single", sleeper+"2000"+settings))
+	w.Must("deploy", "--yes", "--detach", w.JobFile("single", sleeper+"2000"+settings))
 	w.awaitShown(job, "explain", "keeps its old task")
 	require.Equal(t, 3, w.GetJob(job).Tasks.Ready)
 }
