@@ -174,8 +174,7 @@ type DeployNotes struct {
 // RollbackRequest is a request to deploy the spec of an earlier deploy. Without `to`, a
 // deploy in progress is undone, and so is a blue-green deploy whose old set still runs.
 type RollbackRequest struct {
-	// Number of the deploy to return to; by default the last that succeeded before the
-	// current one.
+	// Number of the deploy to return to; by default, the job's `rollback_to`.
 	To uint32 `json:"to,omitempty"`
 	DeployNotes
 	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress instead of being rejected
@@ -184,6 +183,13 @@ type RollbackRequest struct {
 	// The `intent_revision` of the job or plan that this request is based on. If a deploy, rollback or removal has been
 	// submitted since, the response is 412, and nothing changes.
 	BasedOn *uint64 `json:"based_on,omitempty"`
+}
+
+// RolledBack describes a job whose newest change has been rolled back, or whose rollback is in progress.
+type RolledBack struct {
+	Message string `json:"message"` // what has happened, and how to go further back, for people
+	// True when the rollback ended more than an hour ago, so that another one without `to` gets the status 409.
+	Refused bool `json:"refused,omitempty"`
 }
 
 // RedeployRequest is a request to deploy a job's stored spec with the tags of its images resolved again.

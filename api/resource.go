@@ -24,6 +24,8 @@ type Job struct {
 	DeployGroup *GroupMembership `json:"deploy_group,omitempty"`
 	// Number of the deploy that a rollback would return to; only in responses about a single job that has one.
 	RollbackTo uint32 `json:"rollback_to,omitempty"`
+	// Why a rollback without `to` would change nothing; only in responses about a single job.
+	RolledBack *RolledBack `json:"rolled_back,omitempty"`
 	// Workflow whose task the job runs, or service whose `update.before` it runs. It is deployed and removed with it.
 	Workflow string `json:"workflow,omitempty"`
 	// Spec of the current deploy, with defaults filled in; only in responses about a single job.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
@@ -237,9 +238,7 @@ func TestRollback_SkipsTheVersionOfAFailedGroup(t *testing.T) {
 		w.must("deploy", w.jobFile("a", fleetWorker+fixedVersion))
 		w.must("deploy", w.jobFile("a", fleetWorker))
 		w.expect(11, "rolled back", "deploy", w.jobFile("a", pairOf(fleetWorker+secondVersion, oversized(fleetWorker))))
-		w.must("rollback", "--yes", "--detach", "shop/test/a")
-		require.Equal(t, "hotfix", w.job("shop/test/a").Spec.Env["V"])
-		w.must("rollback", "--yes", "--detach", "shop/test/a")
+		w.expect(0, "`perigee rollback shop/test/a --to 1`", "rollback", "--yes", "shop/test/a")
 		require.Empty(t, w.job("shop/test/a").Spec.Env)
 	})
 }

@@ -30,6 +30,10 @@ still kept, the job returns immediately. Otherwise it is deployed again with the
 earlier deploy: that of --to, or the last successful one with a different spec. If its
 image or an artifact is gone, nothing changes, unless you pass --unchecked.
 
+It is safe to repeat. Without --to, it waits for a rollback that is in progress, and continues
+one that has failed. After a completed rollback, manual or automatic, it changes nothing: for an
+hour it exits with 0, and later it is refused. To go further back, pass --to.
+
 A secret with on_change: deploy keeps its newest version, unless the deploy of that version
 has failed. To undo a secret's deploy, pass the deploy before it as --to.
 
@@ -90,6 +94,7 @@ type rollbackPlan struct {
 	To      uint32               `json:"to"`
 	Changes []api.SpecChange     `json:"changes"`
 	Secrets []api.RollbackSecret `json:"secrets,omitempty"`
+	Reason  string               `json:"reason,omitempty"` // why nothing would change
 }
 
 // planRollback shows how the spec that a rollback would return to differs from the job's. to is 0 for the default.
@@ -99,6 +104,13 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 		return err
 	}
 	p := rollbackPlan{Job: job, From: j.Deploy, To: cmp.Or(to, j.RollbackTo), Changes: []api.SpecChange{}}
+	if done := j.RolledBack; p.To == 0 && done != nil {
+		if done.Refused {
+			return &exitError{code: codeConflict, err: errors.New(done.Message)}
+		}
+		p.To, p.Reason = j.Deploy, done.Message
+		return o.show(p, func() { o.printf("Nothing would change, since %s.\n", done.Message) })
+	}
 	if p.To == 0 {
 		return notFoundf("%s has no deploy to return to: `perigee deploy list %[1]s` lists those for --to", job)
 	}
@@ -112,9 +124,6 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	target.Spec.Instances = j.Spec.Instances // a rollback keeps the number of instances
 	p.Changes = append(p.Changes, api.DiffDeploys(api.Deploy{Spec: j.Spec, Defaults: j.Defaults}, *target)...)
 	p.Secrets = target.RollbackSecrets
-	if to == 0 && undoesRollback(j) {
-		o.warn(fmt.Sprintf("deploy %d was itself a rollback, which this would undo: --to goes further back", j.Deploy))
-	}
 	return o.show(p, func() {
 		o.printf("%s would return from deploy %d to deploy %d%s: %s\n%s", o.paint(bold, job), p.From, p.To,
 			prefixed(", ", authorAndMessage(target)), english.Count(len(p.Changes), "change"), changesText(o, p.Changes))
@@ -122,12 +131,6 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 			o.printf("It would use %s.\n", secret.String())
 		}
 	})
-}
-
-// undoesRollback reports whether a rollback without --to returns to the spec that the previous one has left.
-func undoesRollback(j *api.Job) bool {
-	d := j.LatestDeploy
-	return d != nil && d.Number == j.Deploy && d.Kind == api.DeployOfRollback && d.From == j.RollbackTo
 }
 
 // shownRollback is the subject of a confirmation.
@@ -151,6 +154,9 @@ func confirmRollback(
 	shown.job, err = c.Job(ctx, job)
 	if err != nil {
 		return shown, err
+	}
+	if r.To == 0 && shown.job.RolledBack != nil {
+		return shown, nil // nothing will change, and the response says why
 	}
 	if number := cmp.Or(r.To, shown.job.RollbackTo); number != 0 {
 		shown.to, err = c.Deploy(ctx, job, number)
@@ -192,20 +198,15 @@ func (s shownRollback) question(a *app, job string, r api.RollbackRequest) strin
 			target += ", with " + secret.String()
 		}
 	}
-	question := fmt.Sprintf("Roll %s back from deploy %d%s?", job, j.Deploy, target)
 	switch d := j.LatestDeploy; {
 	case r.To != 0 || d == nil:
 	case !d.State.Over():
-		question = fmt.Sprintf("Undo deploy %d of %s (%s), which is in progress%s?", d.Number, job,
+		return fmt.Sprintf("Undo deploy %d of %s (%s), which is in progress%s?", d.Number, job,
 			joinNonEmpty(", ", authorAndMessage(d), "began "+a.ago(d.CreatedAt)+" ago"), prefixed(", and return", target))
-	case j.Deploy != 0 && d.Number != j.Deploy:
-		question = fmt.Sprintf("Deploy %d %s, so %s is already on deploy %d. Roll it back further%s?",
-			d.Number, outcomePhrase(string(d.State)), job, j.Deploy, target)
-	case undoesRollback(j):
-		question = fmt.Sprintf("Deploy %d was itself a rollback; --to goes further back. Undo it, and return %s%s?",
-			d.Number, job, target)
+	case j.RollbackTo == j.Deploy, d.Kind == api.DeployOfRollback && d.State == api.DeployFailed:
+		return fmt.Sprintf("Continue the unfinished rollback of %s%s?", job, target)
 	}
-	return question
+	return fmt.Sprintf("Roll %s back from deploy %d%s?", job, j.Deploy, target)
 }
 
 // followRollback waits until instances have returned, after a write that undoes a deploy or starts a
@@ -218,7 +219,9 @@ func followRollback(ctx context.Context, o *output, c *client.Client, w *api.Wri
 		}
 	}
 	switch {
-	case isNewDeploy, !w.Changed && w.State == api.DeploySucceeded:
+	case !w.Changed && w.State == api.DeploySucceeded:
+		return printDeployResult(o, w, "", "Nothing to change: JOB stays on deploy NUMBER.")
+	case isNewDeploy, w.State == api.DeployInProgress:
 		return followStarted(ctx, o, c, w, f)
 	case w.Changed && w.State.Over() && !o.isJSON(): // no instance had to return
 		o.warn(w.Warnings...)

@@ -32,14 +32,7 @@ func TestDeployPage_LeadsToTheFailedTaskAfterARollback(t *testing.T) {
 			},
 			"/v1/tasks/t-2/log": api.LogLine{Line: "no database"},
 		}
-		pages, err := ui.New(ui.Options{API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if response, ok := responses[r.URL.Path]; ok {
-				_ = json.NewEncoder(w).Encode(response)
-			} else {
-				http.NotFound(w, r)
-			}
-		})})
-		require.NoError(t, err)
+		pages := pagesOver(t, responses)
 		w := httptest.NewRecorder()
 		pages.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/ui/jobs/"+job+"/deploys/2", nil))
 		page := w.Body.String()
@@ -48,4 +41,37 @@ func TestDeployPage_LeadsToTheFailedTaskAfterARollback(t *testing.T) {
 		require.Regexp(t, `(?s)Last lines of stdout.*no database.*Last lines of stderr`, page, name)
 		require.Contains(t, page, "[&#34;a&#34;,&#34;b&#34;]", name)
 	}
+}
+
+func TestDeployPage_OffersToRollBackAFailedDeploy(t *testing.T) {
+	t.Parallel()
+	const job, button = "web/prod/shop", `href="/ui/jobs/web/prod/shop/do/rollback" data-dialog>Roll back<`
+	deploy := api.Deploy{Job: job, Number: 2, State: api.DeployFailed, EndedAt: new(time.Now())}
+	page := func(path string, j api.Job) string {
+		responses := map[string]any{
+			"/v1/whoami": api.Caller{Everything: true}, "/v1/jobs/" + job: j, "/v1/jobs/" + job + "/deploys/2": deploy,
+		}
+		w := httptest.NewRecorder()
+		pagesOver(t, responses).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/ui/jobs/"+job+path, nil))
+		require.Equal(t, http.StatusOK, w.Code)
+		return w.Body.String()
+	}
+	require.Contains(t, page("/deploys/2", api.Job{RollbackTo: 1, LatestDeploy: &deploy}), button)
+	require.NotContains(t, page("/deploys/2", api.Job{RollbackTo: 1, LatestDeploy: &api.Deploy{Number: 3}}), button)
+	isBack := api.Job{LatestDeploy: &deploy, RolledBack: &api.RolledBack{Message: "it is already on deploy 1"}}
+	require.NotContains(t, page("/deploys/2", isBack), button)
+	require.Contains(t, page("/do/rollback", isBack), "is already on deploy 1")
+}
+
+// pagesOver returns the interface of an API that has a fixed response for each path.
+func pagesOver(t *testing.T, responses map[string]any) http.Handler {
+	pages, err := ui.New(ui.Options{API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if response, ok := responses[r.URL.Path]; ok {
+			_ = json.NewEncoder(w).Encode(response)
+		} else {
+			http.NotFound(w, r)
+		}
+	})})
+	require.NoError(t, err)
+	return pages
 }

@@ -83,6 +83,9 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if number == 0 && j.RolledBack != nil {
+		return nil, errors.New(j.RolledBack.Message)
+	}
 	if number = cmp.Or(number, j.RollbackTo); number == 0 {
 		return nil, fmt.Errorf("%s has no earlier successful deploy with another spec", j.Job)
 	}

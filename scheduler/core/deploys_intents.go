@@ -161,7 +161,11 @@ func (ds *deploys) submitRollback(j *job, op RollBack, by string) (Result, *Erro
 	if verdict := ds.checkIntent(key, op.BasedOn); verdict.SupersededBy != "" {
 		return Result{}, supersededError(key, verdict)
 	}
-	result, err := ds.rollBack(j, op, ds.actor)
+	decision := j.decideRollback(op.To)
+	if decision.ChangesNothing() {
+		return ds.skipRollback(j, op, decision)
+	}
+	result, err := ds.rollBack(j, op, decision, ds.actor)
 	if err != nil {
 		return Result{}, err
 	}

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -13,14 +12,38 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// rollBack reverses the deploy in progress, or redeploys an earlier spec.
-func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) {
-	to, undo, err := ds.rollbackTarget(j, op)
-	if err != nil {
-		return Result{}, err
+// decideRollback returns what a rollback to a deploy does. requested is 0 for the default.
+func (j *job) decideRollback(requested uint32) record.Rollback {
+	history := record.JobHistory{
+		Job: j.rec, Deploys: j.deployRecords(), Tasks: j.liveInstances, Instances: j.instanceRecords,
 	}
-	if undo {
+	if j.rollout != nil {
+		history.Rollout = j.rollout.rec
+	}
+	return history.Rollback(requested)
+}
+
+// skipRollback responds to a rollback that an earlier one has made unnecessary.
+func (ds *deploys) skipRollback(j *job, op RollBack, decision record.Rollback) (Result, *Error) {
+	if decision.IsRefused(ds.now) {
+		return Result{}, conflict("%s", decision.Explain())
+	}
+	result := unchanged(j)
+	result.Warnings = []string{decision.Explain()}
+	if op.Unchecked && decision.Action == record.RollbackUnderWay {
+		result.Changed = ds.rollouts.uncheckRollout(j)
+	}
+	return result, nil
+}
+
+// rollBack reverses the deploy in progress, or redeploys an earlier spec.
+func (ds *deploys) rollBack(j *job, op RollBack, decision record.Rollback, actor string) (Result, *Error) {
+	if decision.Action == record.RollbackReverses {
 		return ds.reverseRollout(j, j.rollout, op, actor)
+	}
+	to := j.deploy(decision.To)
+	if to == nil {
+		return Result{}, ds.noRollbackTargetError(j, op.To)
 	}
 	if !j.activeRollout().admissionState().MayReplaceDeploy(op.Supersede) {
 		return Result{}, ds.busyError(j)
@@ -28,11 +51,12 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if err := rejectUnprepared(to); err != nil {
 		return Result{}, err
 	}
+	isRepeat := decision.Action == record.RollbackRepeats
 	if ds.rotationOf(j).ChangesOnlySecrets(to.rec) {
 		if err := ds.checkSecretsExist(to); err != nil {
 			return Result{}, err
 		}
-	} else if to.runsLike(j.target()) && j.rollout == nil && !j.isMixed() {
+	} else if !isRepeat && to.runsLike(j.target()) && j.rollout == nil && !j.isMixed() {
 		result := unchanged(j)
 		if to != j.target() {
 			result.Warnings = ds.rotationOf(j).ForRollback(to.rec, ds.rolledOutSecrets(to.class)).Warnings()
@@ -49,7 +73,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
 	lostDates := ds.lostDateWarnings(j, to.class.spec)
-	result := ds.startRollback(j, to, op.Notes, actor)
+	result := ds.startRollback(j, to, decision.Earlier, op.Notes, actor)
 	result.Warnings = append(result.Warnings, lostDates...)
 	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
 	return result, nil
@@ -120,31 +144,21 @@ func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string)
 	return result, nil
 }
 
-// rollbackTarget finds the deploy to roll back to. If undo is true, the job's rollout is to be reversed, and to may be
-// nil.
-func (ds *deploys) rollbackTarget(j *job, op RollBack) (to *deploy, undo bool, err *Error) {
-	var rollout *record.Rollout
-	if j.rollout != nil {
-		rollout = j.rollout.rec
-	}
-	var records []*record.Deploy
-	var kept []string
-	for _, d := range j.deploys {
-		records, kept = append(records, d.rec), append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
-	}
-	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records), j.liveInstances, j.instanceRecords)
-	if to = j.deploy(number); to != nil || undo {
-		return to, undo, nil
-	}
-	if op.To != 0 {
-		return nil, false, &Error{Kind: NotFound, Detail: fmt.Sprintf(
+// noRollbackTargetError explains that a job lacks the deploy to return to. requested is 0 for the default.
+func (ds *deploys) noRollbackTargetError(j *job, requested uint32) *Error {
+	if requested != 0 {
+		var kept []string
+		for _, d := range j.deploys {
+			kept = append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
+		}
+		return &Error{Kind: NotFound, Detail: fmt.Sprintf(
 			"%s has no deploy %d, or it is no longer kept: choose one of %s",
-			j.rec.Key, op.To, strings.Join(kept, ", "))}
+			j.rec.Key, requested, strings.Join(kept, ", "))}
 	}
-	err = conflict("%s has no earlier successful deploy whose spec differs from deploy %d", j.rec.Key, j.rec.Deploy)
+	err := conflict("%s has no earlier successful deploy whose spec differs from deploy %d", j.rec.Key, j.rec.Deploy)
 	if before := ds.rotationOf(j).BeforeRotation(); before != nil {
 		err.Detail += fmt.Sprintf(": `perigee rollback %s --to %d` undoes the deploy of a secret",
 			j.rec.Key, before.Number)
 	}
-	return nil, false, err
+	return err
 }

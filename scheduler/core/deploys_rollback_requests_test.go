@@ -80,7 +80,7 @@ func TestRedeploy_RepeatsNoImageThatWasRolledBack(t *testing.T) {
 		c.run(120)
 		submit(c, build(c, 2, fitsNoAgent))
 		c.run(11 * 60)
-		submit(c, RollBack{Job: frontend})
+		submit(c, RollBack{Job: frontend, To: 1})
 		c.run(120)
 		require.Contains(t, redeploy(c, 2), isRejected)
 

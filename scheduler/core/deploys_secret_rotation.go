@@ -74,11 +74,16 @@ func (ds *deploys) checkSecretsExist(d *deploy) *Error {
 	return nil
 }
 
-// startRollback starts the deploy of a person's rollback.
-func (ds *deploys) startRollback(j *job, to *deploy, notes Notes, actor string) Result {
+// startRollback starts the deploy of a person's rollback. repeated has the secrets of the failed rollback that it
+// continues, or is nil.
+func (ds *deploys) startRollback(j *job, to *deploy, repeated *record.Deploy, notes Notes, actor string) Result {
 	state := ds.rotationOf(j)
+	state.Repeated = repeated
 	again := redeployment{source: to, kind: record.DeployKind_DEPLOY_KIND_ROLLBACK,
 		secrets: state.ForRollback(to.rec, ds.rolledOutSecrets(to.class))}
+	if repeated.GetKind() == record.DeployKind_DEPLOY_KIND_ROLLBACK {
+		again.origin = repeated.Origin
+	}
 	if state.ChangesOnlySecrets(to.rec) {
 		again.origin = rotation.Origin(state.Current)
 		ds.setRejections(j, j.rejections().Reject(state.Current, to.rec, true))

@@ -55,9 +55,7 @@ type Notes struct {
 	Links           map[string]string
 }
 
-// RollBack returns a job to an earlier deploy. With To 0 it undoes the deploy in
-// progress, or one whose old set is kept; if there is neither, it returns to the last
-// successful deploy before the current one.
+// RollBack returns a job to an earlier deploy. With To 0, record.JobHistory.Rollback chooses it.
 type RollBack struct {
 	Job     string
 	To      uint32

@@ -48,7 +48,7 @@ func TestRollBack_SkipsAFailedSecret(t *testing.T) {
 	w := newRotationWorld(t)
 	w.rotate()
 	w.timeOut()
-	require.Contains(t, w.must(RollBack{Job: rotatedJob}).Warnings,
+	require.Contains(t, w.must(RollBack{Job: rotatedJob, To: 1}).Warnings,
 		"this uses version 1 of secret shop/db (deploy 3 with version 2 failed)")
 	w.requireRuns("one", 1)
 	w.rotate()
@@ -64,7 +64,7 @@ func TestRollBack_SkipsASecretThatFailedUnderARelease(t *testing.T) {
 	w.records[record.JobKey(rotatedJob)], w.records[record.KeyOf(d)] = job, d
 	w.migrate()
 	w.do("fail over")
-	require.EqualValues(t, 4, w.must(RollBack{Job: rotatedJob}).Deploy)
+	require.EqualValues(t, 4, w.must(RollBack{Job: rotatedJob, To: 1}).Deploy)
 	w.requireRuns("one", 1)
 }
 
@@ -95,6 +95,17 @@ func TestRollBack_ToARevokedSecretLeavesTheNewOne(t *testing.T) {
 	w.timeOut()
 	w.must(Bounce{Job: rotatedJob})
 	w.requireRuns("two", 2)
+}
+
+func TestRollBack_RepeatsAFailedOneWithItsSecrets(t *testing.T) {
+	w := newRotationWorld(t)
+	w.rotate()
+	w.succeed()
+	w.must(RollBack{Job: rotatedJob, To: 2})
+	w.timeOut()
+	require.True(t, w.must(RollBack{Job: rotatedJob}).Began)
+	w.requireRuns("two", 1)
+	require.False(t, w.must(RollBack{Job: rotatedJob}).Changed)
 }
 
 func TestRollBack_ToASecretThatIsGone(t *testing.T) {
@@ -134,7 +145,7 @@ func TestRollBack_FailuresDisplaceNoTarget(t *testing.T) {
 		w.deployCommand(fmt.Sprint("bad", i), "rollback")
 		w.timeOut()
 	}
-	w.must(RollBack{Job: rotatedJob})
+	w.must(RollBack{Job: rotatedJob, To: 1})
 	w.timeOut()
 	w.must(RollBack{Job: rotatedJob})
 	w.requireRuns("one", 1)

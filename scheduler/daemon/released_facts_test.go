@@ -22,10 +22,10 @@ type factSource struct {
 const (
 	jobRoute = `/v1/jobs/[^/]+/[^/]+/[^/]+`
 
-	jobFacts = "job kind created_at deploy rollback_to instances spec paused pause_reason skip_health next_run " +
+	jobFacts = "job kind created_at deploy instances spec paused pause_reason skip_health next_run " +
 		"timed.action timed.until timed.by workflow active_runs deploy_group.id latest_deploy.number " +
 		"tasks.pending tasks.running tasks.ready tasks.stopping"
-	deployFacts = "job number kind state from digest spec author message links group created_at ended_at updated " +
+	deployFacts = "job number kind state from of digest spec author message links group created_at ended_at updated " +
 		"instances rollout.phase rollout.strategy rollout.step rollout.steps rollout.target rollout.back " +
 		"rollout.progress.instance rollout.progress.deploy rollout.progress.task rollout.progress.moved"
 	taskFacts = "deploy instance run attempt state ready agent host ports asked exit_code stopping sandbox " +

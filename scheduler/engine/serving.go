@@ -68,12 +68,15 @@ func (v *View) filterInstances(r *record.Job, match func(service.Route) bool) (a
 	return all, more
 }
 
-// RollbackTarget is record.Job.RollbackTarget for a job of the view.
-func (v *View) RollbackTarget(r *record.Job, requested uint32) (to uint32, undo bool) {
+// Rollback is record.JobHistory.Rollback for a job of the view.
+func (v *View) Rollback(r *record.Job, requested uint32) record.Rollback {
 	deploys := func(yield func(*record.Deploy) bool) { v.Deploys(r.Key, yield) }
-	tasks := func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) }
-	instances := func(yield func(*record.Instance) bool) { v.Instances(r.Key, yield) }
-	return r.RollbackTarget(requested, v.Rollout(r.Key), deploys, tasks, instances)
+	return record.JobHistory{
+		Job: r, Rollout: v.Rollout(r.Key),
+		Deploys:   slices.SortedFunc(deploys, func(a, b *record.Deploy) int { return cmp.Compare(a.Number, b.Number) }),
+		Tasks:     func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) },
+		Instances: func(yield func(*record.Instance) bool) { v.Instances(r.Key, yield) },
+	}.Rollback(requested)
 }
 
 // Instances yields the records of a service's instances. Those that serve have none.

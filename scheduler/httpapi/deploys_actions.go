@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
-	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
@@ -91,42 +89,12 @@ func (s deployHandlers) rollBack(
 		if warnings, err = s.resolver.Rollback(ctx, v, &op); err != nil {
 			return nil, err
 		}
-		if body.To == 0 {
-			warnings = append(warnings, s.alreadyBackWarnings(v, op.Job)...)
-			warnings = append(warnings, undoneRollbackWarnings(v, op.Job)...)
-		}
 	}
 	out, err := s.writeDeploy(ctx, op)
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(warnings, out.Body.Warnings)
 	}
 	return out, err
-}
-
-// alreadyBackWarnings warns if a rollback leaves a healthy deploy, because the newest one is not in effect.
-func (s deployHandlers) alreadyBackWarnings(v *engine.View, job string) []string {
-	r := v.Job(job)
-	if r == nil || r.Deploy == r.LastDeploy || v.Rollout(job) != nil ||
-		s.finder.FactsOf(v, r).Tasks.Ready < int(r.Instances) {
-		return nil
-	}
-	return []string{fmt.Sprintf("deploy %d was not in effect, so this leaves deploy %d, whose instances are ready: "+
-		"`perigee rollback %s --to %[2]d` returns to it", r.LastDeploy, r.Deploy, job)}
-}
-
-// undoneRollbackWarnings warns if a rollback returns to the spec that the previous one has left.
-func undoneRollbackWarnings(v *engine.View, job string) []string {
-	r := v.Job(job)
-	if r == nil {
-		return nil
-	}
-	current := v.Deploy(job, r.Deploy)
-	to, _ := v.RollbackTarget(r, 0)
-	if current.GetKind() != record.DeployKind_DEPLOY_KIND_ROLLBACK || to != current.From {
-		return nil
-	}
-	return []string{fmt.Sprintf("this restores the spec of deploy %d, which deploy %d had rolled back: to go further "+
-		"back, pass --replace and --to with a number from `perigee deploy list %s`", to, current.Number, job)}
 }
 
 func (s deployHandlers) bounce(

@@ -61,7 +61,7 @@ func TestBefore_BeyondTheQuota(t *testing.T) {
 	})
 }
 
-func TestBefore_RollbackAfterItsFailureWarns(t *testing.T) {
+func TestBefore_RollbackAfterItsFailureChangesNothing(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const job, spec = "web/prod/site", `{"kind":"service","ready":{"after":0},` + work
 		w := begin(t)
@@ -73,7 +73,8 @@ func TestBefore_RollbackAfterItsFailureWarns(t *testing.T) {
 		w.end(w.awaitRunning(job+"--before", 1)[0].ID, 1)
 		w.awaitDeployEnd(job, 3, api.DeployFailed)
 		require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).body,
-			"deploy 3 was not in effect, so this leaves deploy 2")
+			"deploy 3 failed, so web/prod/site is already on deploy 2")
+		require.EqualValues(t, 3, read[api.Job](w, "/v1/jobs/"+job).LatestDeploy.Number)
 	})
 }
 

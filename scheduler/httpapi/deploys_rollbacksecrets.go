@@ -17,8 +17,10 @@ func (s *handlerDeps) rollbackSecrets(v *engine.View, r *record.Job, to *record.
 	}
 	find := core.SecretFinder(v.Secret)
 	job := find.Rotation(r, slices.Collect(func(yield func(*record.Deploy) bool) { v.Deploys(r.Key, yield) }))
-	if _, reverses := v.RollbackTarget(r, to.Number); reverses {
+	decision := v.Rollback(r, to.Number)
+	if decision.Action == record.RollbackReverses {
 		return job.ForReversal(to)
 	}
+	job.Repeated = decision.Earlier
 	return job.PlanRollback(to, find.RolledOut(&parsed.Spec))
 }

@@ -469,7 +469,7 @@ func testPut_ReplacesADeployInProgress(t *testing.T) {
 	require.EqualValues(t, 2, job.LatestDeploy.Number)
 }
 
-func TestRollback_WarnsIfItUndoesARollback(t *testing.T) {
+func TestRollback_RepeatedSucceedsForAnHour(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const job, spec = "web/prod/site", `{"kind":"service","ready":{"after":0},` + work
 		w := begin(t)
@@ -479,7 +479,12 @@ func TestRollback_WarnsIfItUndoesARollback(t *testing.T) {
 		}
 		require.NotContains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).body, "warnings")
 		w.awaitDeployEnd(job, 3, api.DeploySucceeded)
-		require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).body,
-			"this restores the spec of deploy 2, which deploy 3 had rolled back")
+		again, err := w.Rollback(ctx, job, api.RollbackRequest{}, client.WriteOptions{})
+		require.NoError(t, err)
+		require.False(t, again.Changed)
+		require.Equal(t, api.OutcomeSucceeded, again.Outcome.State)
+		bubble.Advance(time.Hour)
+		require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).problem(http.StatusConflict).Detail,
+			"deploy 3 has already rolled web/prod/site back to deploy 1")
 	})
 }

@@ -123,6 +123,12 @@ func testDiagnosis_FailedRollback(t *testing.T) {
 	problems := w.attention(diagnosed)
 	i := slices.IndexFunc(problems, func(a api.Attention) bool { return a.Reason == api.AttentionDeployFailed })
 	require.Equal(t, deploy.Diagnosis, problems[i].Diagnosis, "the unwanted version serves, which is no recovery")
+	require.Equal(t, "perigee rollback "+diagnosed, deploy.Diagnosis.Command)
+
+	w.mustCLI("", "agent", "activate", "host-1")
+	w.mustCLI("", "rollback", diagnosed, "--yes")
+	require.EqualValues(t, 1, read[api.Deploy](w, "/v1/jobs/"+diagnosed+"/deploys/3").Of)
+	require.Empty(t, w.attention(diagnosed))
 }
 
 func TestDiagnosis_Placement(t *testing.T) {

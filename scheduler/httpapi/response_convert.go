@@ -43,7 +43,13 @@ func (s *handlerDeps) apiJob(ctx context.Context, v *engine.View, r *record.Job,
 	}
 	j.MesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	if withSpec {
-		j.RollbackTo, _ = v.RollbackTarget(r, 0)
+		rollback := v.Rollback(r, 0)
+		j.RollbackTo = rollback.To
+		if rollback.ChangesNothing() {
+			j.RolledBack = &api.RolledBack{
+				Message: rollback.Explain(), Refused: rollback.IsRefused(time.Now().UnixMilli()),
+			}
+		}
 		j.DeployGroup = membershipOf(v, r.Key)
 		j.Unconfirmed = unconfirmedTasks(v, r.Key)
 		j.Pending = withHolders(callerOf(ctx), v, r.Key, j.Pending)

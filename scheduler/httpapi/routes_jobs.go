@@ -143,7 +143,9 @@ func (r routes) deploys() {
 		perm:    deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.promote)
 	write(r, operation{id: "roll-back", route: "POST " + jobPath + "/rollback",
 		summary: "Roll back to the spec of an earlier deploy",
-		description: "Without `to`, undoes the deploy in progress, if there is one. Checks the images and " +
+		description: "Without `to`, undoes the deploy in progress, if there is one, or continues a rollback that has " +
+			"failed. After a completed rollback, it changes nothing: for an hour the status is 200, with a warning, " +
+			"and later 409. During a rollback, it returns that one. Checks the images and " +
 			"artifacts first: if one is gone, or is refused where a scheduler has succeeded before, nothing " +
 			"changes and the status is 409. `unchecked` skips that check. Other failures of the check get a warning.",
 		perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true,

@@ -29,6 +29,8 @@ type Job struct {
 	Current  *record.Deploy   // nil for a new job
 	Deploys  []*record.Deploy // those that are kept
 	Rejected Rejections
+	// Repeated has the versions of the failed rollback that a new one continues; nil for any other.
+	Repeated *record.Deploy
 	// Exists reports whether a version of a secret is still stored.
 	Exists func(name string, version uint32) bool
 }
@@ -114,6 +116,9 @@ func describe(r *record.RejectedSecret) string {
 
 // ForRollback returns the versions for a person's rollback to a deploy, whose spec has secrets.
 func (j Job) ForRollback(to *record.Deploy, secrets []Secret) Choice {
+	if j.Repeated != nil && j.hasVersionsOf(j.Repeated) {
+		return j.ForReversal(j.Repeated)
+	}
 	if j.ChangesOnlySecrets(to) {
 		return j.ForReversal(to)
 	}
@@ -126,6 +131,15 @@ func (j Job) ForRollback(to *record.Deploy, secrets []Secret) Choice {
 		c[i].Note = fmt.Sprintf("the newest; deploy %d had version %d", to.Number, had)
 	}
 	return c
+}
+
+func (j Job) hasVersionsOf(d *record.Deploy) bool {
+	for name, version := range d.Secrets {
+		if !j.Exists(name, version) {
+			return false
+		}
+	}
+	return true
 }
 
 // PlanRollback is ForRollback with advice that holds only until the rollback has begun.

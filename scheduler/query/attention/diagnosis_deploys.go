@@ -19,7 +19,8 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 	if d.State != record.DeployState_DEPLOY_STATE_FAILED {
 		return recorded
 	}
-	if hasRecovered(v, r, f) && !f.isInCrashLoop(r, now) {
+	isRollback := isUnfinishedRollback(v, d)
+	if !isRollback && hasRecovered(v, r, f) && !f.isInCrashLoop(r, now) {
 		return api.Diagnosis{
 			Cause:       fmt.Sprintf("Deploy %d failed, but all its instances have become ready since.", d.Number),
 			Consequence: "The deploy still counts as failed.",
@@ -32,7 +33,25 @@ func diagnoseLatestDeploy(v *engine.View, r *record.Job, f *Facts, now time.Time
 	if unplaced.Cause == "" || slices.ContainsFunc(f.shortage.missing, isOfOtherDeploy) {
 		return recorded
 	}
+	if isRollback {
+		unplaced = withRepeatedRollback(unplaced, d.Job)
+	}
 	return diagnose.Because(unplaced, recorded.Consequence)
+}
+
+// isUnfinishedRollback reports whether a deploy is its job's newest, and has ended in a rollback that failed.
+func isUnfinishedRollback(v *engine.View, d *record.Deploy) bool {
+	if d.State != record.DeployState_DEPLOY_STATE_FAILED {
+		return false
+	}
+	job := v.Job(d.Job)
+	return job.GetLastDeploy() == d.Number && v.Rollback(job, 0).Action == record.RollbackRepeats
+}
+
+func withRepeatedRollback(d api.Diagnosis, job string) api.Diagnosis {
+	d.NextStep = "Fix the cause, and repeat the rollback to continue it."
+	d.Command = "perigee rollback " + job
+	return d
 }
 
 // hasRecovered reports whether a job's newest deploy has got the ready instances that it lacked when it failed. That

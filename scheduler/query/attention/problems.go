@@ -8,7 +8,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
-	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -128,7 +127,11 @@ func OfDeploy(v *engine.View, d *record.Deploy) api.Diagnosis {
 	if r := v.Rollout(d.Job); r != nil && r.Deploy == d.Number {
 		pausedBy = steps.PausedByFailure(r)
 	}
-	return diagnose.WithoutExpiredTask(d, diagnose.OfDeploy(d, pausedBy), v.Task)
+	out := diagnose.WithoutExpiredTask(d, diagnose.OfDeploy(d, pausedBy), v.Task)
+	if isUnfinishedRollback(v, d) {
+		return withRepeatedRollback(out, d.Job)
+	}
+	return out
 }
 
 // deployProblems returns the failure of a job's newest deploy.
@@ -139,9 +142,9 @@ func deployProblems(v *engine.View, job *record.Job, f *Facts, now time.Time) []
 	case record.DeployState_DEPLOY_STATE_FAILED:
 		outcome = "failed"
 	case record.DeployState_DEPLOY_STATE_ROLLED_BACK:
-		// A later spec that needed no deploy, such as a revert, accepts the one that runs.
-		isAccepted := last.GetKind() != intent.Rollback && last.GetAt() > d.CreatedAt && last.GetAt() >= d.EndedAt
-		if !isAccepted && now.UnixMilli()-d.EndedAt < group.RollbackAttentionPeriod {
+		// A later request that needed no deploy, such as a revert, accepts the spec that runs.
+		isAccepted := last.GetAt() > d.CreatedAt && last.GetAt() >= d.EndedAt
+		if !isAccepted && !d.WasEndedByPerson() && now.UnixMilli()-d.EndedAt < group.RollbackAttentionPeriod {
 			outcome = "was rolled back"
 		}
 	case record.DeployState_DEPLOY_STATE_IN_PROGRESS:

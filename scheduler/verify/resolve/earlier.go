@@ -21,10 +21,11 @@ func (r *Resolver) Rollback(ctx context.Context, v *engine.View, op *core.RollBa
 	if job == nil {
 		return nil, nil // core reports the error
 	}
-	number, undoes := v.RollbackTarget(job, op.To)
-	target := v.Deploy(op.Job, number)
+	decision := v.Rollback(job, op.To)
+	undoes := decision.Action == record.RollbackReverses
+	target := v.Deploy(op.Job, decision.To)
 	if target == nil {
-		return nil, nil // core reports the error
+		return nil, nil // core changes nothing, and says why
 	}
 	parsed := r.Specs.Get(target)
 	if parsed == nil {

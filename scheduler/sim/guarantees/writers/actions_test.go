@@ -112,13 +112,19 @@ func (w *world) rollBack(job string, basedOn *uint64) core.Reply {
 		return core.Reply{Err: &core.Error{Kind: core.NotFound}}
 	}
 	d, group := w.deploy(j.Key, j.LastDeploy), w.newest[job].group
-	reply := w.request(core.RollBack{Job: j.Key, BasedOn: basedOn}, func(core.Result) {
+	isRepetition := func(r core.Result) bool {
+		return !r.Changed && d.State != record.DeployState_DEPLOY_STATE_ROLLING_BACK
+	}
+	reply := w.request(core.RollBack{Job: j.Key, BasedOn: basedOn}, func(r core.Result) {
+		if isRepetition(r) {
+			return
+		}
 		if d.State.Terminal() || d.Group == "" || d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK {
 			group = ""
 		}
 		w.submit(job, group, inFlight)
 	})
-	if reply.Err == nil {
+	if reply.Err == nil && !isRepetition(reply.Result) {
 		w.newest[job].version = w.version(job)
 	}
 	return reply
