@@ -27,6 +27,8 @@ type deployFlags struct {
 	wait    waitFlags
 	// independent deploys each file on its own, instead of all as one group.
 	independent bool
+	// again lets independent deploy a spec that its job has had before.
+	again bool
 	// keepsOtherProjects is set by an import, whose user has not seen the names of the jobs.
 	keepsOtherProjects bool
 	unchecked          bool
@@ -77,7 +79,8 @@ files in it and below.
 
 With --independent, each file is deployed on its own, several at a time, and there may be more
 than 50 jobs. No file starts after a few have failed; run the command again to continue. A job
-that somebody else deploys, rolls back or removes in the meantime keeps that change.
+that somebody else deploys, rolls back or removes in the meantime keeps that change. So does
+a job that somebody has changed since it got the same spec, unless you pass --again.
 
 If only the number of instances differs, the service is scaled without a deploy. The command
 still waits until the instances are ready and surplus ones no longer serve, and fails if they
@@ -100,6 +103,8 @@ Ctrl-C stops watching, not the deploy.`,
 	namesVar(c, &f.only, "only", "deploy only this job of the file, as NAME or team/stage/name; may be repeated")
 	c.Flags().BoolVar(&f.independent, "independent", false,
 		"deploy each file on its own, several at a time; a failure rolls back only its file")
+	c.Flags().BoolVar(&f.again, "again", false,
+		"with --independent: also deploy a spec that a job has had before, and replace the changes since then")
 	f.addSubmitFlags(c)
 	addUncheckedFlag(c, &f.unchecked)
 	c.Flags().BoolVar(&f.resume, "resume", false,
@@ -118,6 +123,9 @@ func (f *deployFlags) addSubmitFlags(c *cobra.Command) {
 }
 
 func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) error {
+	if f.again && !f.independent {
+		return usageErrorf("--again is only for --independent: any other deploy replaces earlier changes anyway")
+	}
 	notes, err := f.notes.notes()
 	if err != nil {
 		return err

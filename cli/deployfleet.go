@@ -37,6 +37,8 @@ type fleetFile struct {
 	basedOn  map[string]uint64
 	isNeeded bool // by another file
 	waitsFor atomic.Pointer[string]
+	// wasDeployedEarlier is set if the file is skipped, since a job has had its spec and has been changed since.
+	wasDeployedEarlier bool
 
 	// While the file is in progress, only its goroutine uses these.
 	deploy   uint32
@@ -53,6 +55,9 @@ func (f *fleetFile) name() string {
 	return plain.Line(f.jobs[0].File)
 }
 
+// hasHadSpec reports whether a superseded file was accepted, by this command or by an earlier one.
+func (f *fleetFile) hasHadSpec() bool { return f.wasDeployedEarlier || f.deploy != 0 || f.group != "" }
+
 // deployFleet deploys each file of a manifest on its own.
 func deployFleet(ctx context.Context, a *app, d *submission) error {
 	c, m := d.client, d.manifest
@@ -65,6 +70,11 @@ func deployFleet(ctx context.Context, a *app, d *submission) error {
 	start, err := readFleetStart(ctx, a, c, m)
 	if err != nil {
 		return err
+	}
+	if !d.flags.again {
+		if err := outlastFailover(ctx, c, func() error { return start.skipChangedJobs(ctx, c) }); err != nil {
+			return err
+		}
 	}
 	pools, err := planPools(ctx, c, m.Pools)
 	if err != nil {

@@ -143,11 +143,41 @@ func TestIndependent_KeepsNewerChanges(t *testing.T) {
 			w.must("deploy", "--detach", w.jobFile(name, fleetWorker+fixedVersion))
 		}
 		require.Contains(t, end(13, "9 deployed, 1 unchanged, 2 superseded."),
-			"running the command again can replace it")
+			"Even a run without --again replaces the change of shop/test/w09")
 		require.Equal(t, "hotfix", w.job("shop/test/w10").Spec.Env["V"])
 		require.Equal(t, "hotfix", w.job("shop/test/w11").Spec.Env["V"])
-		w.expect(13, "2 superseded.", build...)
+		w.expect(13, "3 superseded.", build...)
+		require.Equal(t, "hotfix", w.job("shop/test/w11").Spec.Env["V"])
 		require.Equal(t, "hotfix", w.job("shop/test/w10").Spec.Env["V"])
+	})
+}
+
+func TestIndependent_RepeatedKeepsAHotfix(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", "--independent", w.fleetDir(copies(5, fleetWorker)))
+		dir := w.fleetDir(copies(4, fleetWorker+secondVersion), copies(1, oversized(fleetWorker)))
+		build := []string{"deploy", "--independent", dir}
+		w.expect(124, "5 in progress", append(build, "--timeout", "500ms")...)
+		w.must("cancel", "shop/test/w00")
+		w.awaitDeployEnd("shop/test/w04", 2, api.DeployRolledBack)
+		for _, job := range []string{"shop/test/w01", "shop/test/w02", "shop/test/w03"} {
+			w.awaitDeployEnd(job, 2, api.DeploySucceeded)
+		}
+		w.must("deploy", w.jobFile("w01", fleetWorker+fixedVersion))
+		w.must("rollback", "--yes", "shop/test/w02")
+		w.must("bounce", "shop/test/w03")
+
+		out := w.expect(11, "1 unchanged, 3 superseded, 1 failed.", build...)
+		require.Contains(t, out, "shop/test/w01 got this spec with deploy 2, and")
+		require.Contains(t, out, "run the command with --again")
+		require.NotContains(t, out, "never got this spec")
+		require.Equal(t, "hotfix", w.job("shop/test/w01").Spec.Env["V"])
+		require.Empty(t, w.job("shop/test/w02").Spec.Env)
+
+		w.expect(2, "--again is only for --independent", "deploy", "--again", dir)
+		w.expect(11, "3 deployed, 1 unchanged, 1 failed.", append(build, "--again")...)
+		require.Equal(t, "second", w.job("shop/test/w01").Spec.Env["V"])
 	})
 }
 

@@ -123,9 +123,13 @@ func (d *fleetDeploy) verdict(ctx context.Context) error {
 			"backoff, or at once with `perigee bounce`."
 	}
 	if len(superseded) > 0 {
-		text += fmt.Sprintf("\nThe newer change of %s stays, but running the command again can replace it: "+
-			"first put the change into the file, or leave the file out.",
+		text += fmt.Sprintf("\nThe newer change of %s stays. To keep it, put it into the file. "+
+			"To replace it, run the command with --again.",
 			english.ListFunc(superseded, maxNamesInLine, (*fleetFile).name))
+	}
+	if overtaken := slices.DeleteFunc(superseded, (*fleetFile).hasHadSpec); len(overtaken) > 0 {
+		text += fmt.Sprintf("\nEven a run without --again replaces the change of %s, which never got this spec.",
+			english.ListFunc(overtaken, maxNamesInLine, (*fleetFile).name))
 	}
 	return &exitError{code: d.failureCode(ctx), err: errors.New(text)}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"path"
 	"time"
 
@@ -87,6 +88,27 @@ func (s *fleetStart) readGroups(ctx context.Context, c *client.Client) error {
 	}
 }
 
+// skipChangedJobs drops the plans that would replace a change made since their job got the same spec.
+func (s *fleetStart) skipChangedJobs(ctx context.Context, c *client.Client) error {
+	for key, planned := range s.plans {
+		job := s.jobs[key]
+		if job == nil || planned.err != nil || planned.plan.Action == api.PlanNone {
+			continue
+		}
+		deploys, err := c.Deploys(ctx, key, fleetPageSize, "")
+		if isNotFound(err) {
+			continue // its request will report the removal
+		}
+		if err != nil {
+			return err
+		}
+		if change := fleet.ChangeSince(planned.plan.Digest, job, deploys.Items, s.groups[key]); change != "" {
+			s.plans[key] = plannedJob{err: &exitError{code: codeSuperseded, err: errors.New(change)}}
+		}
+	}
+	return nil
+}
+
 // plansOf returns the plans of the jobs that have one.
 func (s *fleetStart) plansOf(jobs []config.Job) (plans []*api.Plan) {
 	for _, j := range jobs {
@@ -125,6 +147,9 @@ func (s *fleetStart) file(jobs []config.Job) *fleetFile {
 		planned := s.plans[j.Spec.Job]
 		if planned.err != nil {
 			f.State = fleet.Rejected
+			if exitCode(planned.err) == codeSuperseded {
+				f.State, f.wasDeployedEarlier = fleet.Superseded, true
+			}
 			f.err = planned.err
 			return f
 		}

@@ -1,0 +1,41 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// ChangeSince describes how somebody has changed a job since it last got the spec with a digest. It returns "" if
+// nobody has, or if none of the deploys has that spec. A failure and its automatic rollback are no such change. group
+// is the job's newest, or nil.
+func ChangeSince(digest string, job *api.Job, deploys []api.Deploy, group *api.DeployGroup) string {
+	newestFirst := slices.SortedFunc(slices.Values(deploys),
+		func(a, b api.Deploy) int { return cmp.Compare(b.Number, a.Number) })
+	newestFirst = slices.DeleteFunc(newestFirst, func(d api.Deploy) bool {
+		return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
+	})
+	i := slices.IndexFunc(newestFirst, func(d api.Deploy) bool { return d.Digest == digest })
+	if i < 0 {
+		return ""
+	}
+	own := newestFirst[i]
+	for _, d := range newestFirst[:i] {
+		isGroupsRollback := d.Kind == api.DeployOfRollback && d.Group != ""
+		isInEffect := d.Number <= job.Deploy && d.State != api.DeployRolledBack && d.State != api.DeployCancelled
+		if !isGroupsRollback && (isInEffect || d.State == api.DeployInProgress) {
+			return fmt.Sprintf("%s got this spec with deploy %d, and %s has changed it since, with deploy %d",
+				job.Job, own.Number, cmp.Or(d.Author, "somebody"), d.Number)
+		}
+	}
+	endedBy := own.EndedBy
+	if group != nil && group.ID == own.Group {
+		endedBy = cmp.Or(endedBy, group.EndedBy)
+	}
+	if endedBy != "" {
+		return fmt.Sprintf("%s got this spec with deploy %d, which %s has undone", job.Job, own.Number, endedBy)
+	}
+	return ""
+}
