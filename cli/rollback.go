@@ -35,7 +35,7 @@ one that has failed. After a completed rollback, manual or automatic, it changes
 hour it exits with 0, and later it is refused. To go further back, pass --to.
 
 A secret with on_change: deploy keeps its newest version, unless the deploy of that version
-has failed. To undo a secret's deploy, pass the deploy before it as --to.
+has failed. To take back a wrong value, run perigee secret rollback.
 
 Exit status: 0 once the instances are back, otherwise that of a deploy. If somebody else
 changes the job while you are asked, nothing happens, and the status is 13.`,

@@ -23,8 +23,8 @@ their values. Stored values cannot be displayed.
 shop/database is for all jobs of the team shop. If there is a shop/prod/database, jobs of the
 stage prod use that instead, so the same job file works in all stages.`,
 	}
-	c.AddCommand(secretSetCommand(a), secretUnsetCommand(a), secretListCommand(a), secretShowCommand(a),
-		secretRemoveCommand(a), secretKeyCommand(a), secretResealCommand(a))
+	c.AddCommand(secretSetCommand(a), secretUnsetCommand(a), secretRollbackCommand(a), secretListCommand(a),
+		secretShowCommand(a), secretRemoveCommand(a), secretKeyCommand(a), secretResealCommand(a))
 	return c
 }
 
@@ -100,25 +100,66 @@ func (a *app) writeSecret(cmd *cobra.Command, c *client.Client, name string, r a
 			return
 		}
 		a.printf("Stored %s (version %d).\n", name, written.Version)
-		var deployed, later []string
-		for _, u := range written.Users {
-			switch {
-			case u.Waits != "":
-				a.printf("It is not deployed to %s yet: %s.\n", u.Job, u.Waits)
-			case u.Deploys:
-				deployed = append(deployed, u.Job)
-			default:
-				later = append(later, u.Job)
-			}
-		}
-		if len(deployed) > 0 {
-			a.printf("It is deployed to %s.\n", strings.Join(deployed, ", "))
-		}
-		if len(later) > 0 {
-			a.printf("Tasks of %s get it when they start%s.\n",
-				strings.Join(later, ", "), bounceHint(cmd.Context(), c, later))
-		}
+		a.printSecretUsers(cmd.Context(), c, written.Users)
 	})
+}
+
+func secretRollbackCommand(a *app) *cobra.Command {
+	var r api.SecretRollbackRequest
+	c := &cobra.Command{
+		Use: "rollback NAME", Short: "Return a secret to the values of an earlier version", Args: cobra.ExactArgs(1),
+		Long: `Stores the values of an earlier version as a new version, by default those of the version before
+the newest. Jobs of every kind get it like any new version. perigee secret show lists the
+versions that are kept.
+
+It is safe to repeat. Without --to, it changes nothing if the newest version is already a
+rollback: for an hour it exits with 0, and later it is refused.`,
+		Example:           "  perigee secret rollback shop/database\n  perigee secret rollback shop/prod/tls --to 4",
+		ValidArgsFunction: completeSecrets(a),
+		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if cmd.Flags().Changed("to") && r.To == 0 {
+				return usageErrorf("--to is 0, but versions begin at 1: `perigee secret show %s` lists them", args[0])
+			}
+			written, err := c.RollBackSecret(cmd.Context(), args[0], r, client.WriteOptions{})
+			if err != nil {
+				return err
+			}
+			return a.show(written, func() {
+				if !written.Changed {
+					a.printf("%s has the values of version %d already: nothing was changed. "+
+						"`perigee secret show %s` lists the versions for --to.\n", args[0], written.Restores, args[0])
+					return
+				}
+				a.printf("Stored %s (version %d), with the values of version %d.\n",
+					args[0], written.Version, written.Restores)
+				a.printSecretUsers(cmd.Context(), c, written.Users)
+			})
+		}),
+	}
+	c.Flags().Uint32Var(&r.To, "to", 0, "restore this `VERSION` instead of the one before the newest")
+	forceSecretFlag(c, &r.Force)
+	return c
+}
+
+// printSecretUsers says when jobs get a new version of a secret.
+func (a *app) printSecretUsers(ctx context.Context, c *client.Client, users []api.SecretUser) {
+	var deployed, later []string
+	for _, u := range users {
+		switch {
+		case u.Waits != "":
+			a.printf("It is not deployed to %s yet: %s.\n", u.Job, u.Waits)
+		case u.Deploys:
+			deployed = append(deployed, u.Job)
+		default:
+			later = append(later, u.Job)
+		}
+	}
+	if len(deployed) > 0 {
+		a.printf("It is deployed to %s.\n", strings.Join(deployed, ", "))
+	}
+	if len(later) > 0 {
+		a.printf("Tasks of %s get it when they start%s.\n", strings.Join(later, ", "), bounceHint(ctx, c, later))
+	}
 }
 
 // bounceHint suggests a bounce for the first of the jobs that is a service, since no others can be bounced.
@@ -196,7 +237,11 @@ func secretShowCommand(a *app) *cobra.Command {
 				a.warnUnreadableSecrets(*s)
 				printSection(a.output, s.Versions, []string{"VERSION", "SET", "WHEN", "BY"},
 					func(v api.SecretVersion) []string {
-						return []string{fmt.Sprint(v.Version), strings.Join(v.Changed, ", "), a.clock(v.At), v.By}
+						set := strings.Join(v.Changed, ", ")
+						if v.Restores != 0 {
+							set = strings.TrimSpace(fmt.Sprintf("%s (rollback to %d)", set, v.Restores))
+						}
+						return []string{fmt.Sprint(v.Version), set, a.clock(v.At), v.By}
 					})
 				printSection(a.output, s.Users, []string{"USED BY", "FIELDS", "TASKS HAVE", "NEW VERSIONS"},
 					func(u api.SecretUser) []string {

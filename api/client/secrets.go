@@ -51,6 +51,19 @@ func (c *Client) Secret(ctx context.Context, name string) (*api.StoredSecret, er
 func (c *Client) SetSecret(
 	ctx context.Context, name string, r api.SecretRequest, o WriteOptions,
 ) (*api.WrittenSecret, error) {
+	return c.writeSecret(ctx, name, "", r, o)
+}
+
+// RollBackSecret stores the values of an earlier version of a secret as a new version.
+func (c *Client) RollBackSecret(
+	ctx context.Context, name string, r api.SecretRollbackRequest, o WriteOptions,
+) (*api.WrittenSecret, error) {
+	return c.writeSecret(ctx, name, "/rollback", r, o)
+}
+
+func (c *Client) writeSecret(
+	ctx context.Context, name, action string, r any, o WriteOptions,
+) (*api.WrittenSecret, error) {
 	path, q, err := secretPath(name)
 	if err != nil {
 		return nil, err
@@ -59,7 +72,8 @@ func (c *Client) SetSecret(
 	if err != nil {
 		return nil, err
 	}
-	return writeAs[api.WrittenSecret](ctx, c, request{method: http.MethodPost, path: path, query: q, body: body}, o)
+	req := request{method: http.MethodPost, path: path + action, query: q, body: body}
+	return writeAs[api.WrittenSecret](ctx, c, req, o)
 }
 
 // RemoveSecret removes a stored secret. With force, it does so even if jobs use it.

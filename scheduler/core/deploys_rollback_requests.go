@@ -156,9 +156,8 @@ func (ds *deploys) noRollbackTargetError(j *job, requested uint32) *Error {
 			j.rec.Key, requested, strings.Join(kept, ", "))}
 	}
 	err := conflict("%s has no earlier successful deploy whose spec differs from deploy %d", j.rec.Key, j.rec.Deploy)
-	if before := ds.rotationOf(j).BeforeRotation(); before != nil {
-		err.Detail += fmt.Sprintf(": `perigee rollback %s --to %d` undoes the deploy of a secret",
-			j.rec.Key, before.Number)
+	if ds.rotationOf(j).BeforeRotation() != nil {
+		err.Detail += ": `perigee secret rollback NAME` takes back the new value of a secret"
 	}
 	return err
 }

@@ -28,7 +28,7 @@ func (ds *deploys) rollSecrets(j *job) {
 	if !isDue || wait != "" || ds.activeStop(api.WorkDeploys) != nil {
 		return
 	}
-	by := versionOf(ds.secrets.find(secret.Name), secret.Newest).By
+	by := SecretVersion(ds.secrets.find(secret.Name), secret.Newest).By
 	notes := Notes{Author: by, Message: fmt.Sprintf("secret %s has version %d", secret.Name, secret.Newest)}
 	ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_SECRET, notes, by, &record.Rollout{})
 }
@@ -66,7 +66,7 @@ func (j *job) describeSecretWait(secret rotation.Secret) string {
 // checkSecretsExist returns an error if a deploy has a version of a secret that is no longer stored.
 func (ds *deploys) checkSecretsExist(d *deploy) *Error {
 	for _, name := range slices.Sorted(maps.Keys(d.rec.Secrets)) {
-		if version := d.rec.Secrets[name]; versionOf(ds.secrets.find(name), version) == nil {
+		if version := d.rec.Secrets[name]; SecretVersion(ds.secrets.find(name), version) == nil {
 			return conflict("deploy %d of %s has version %d of secret %s, which is no longer kept: "+
 				"set that value again", d.rec.Number, d.rec.Job, version, name)
 		}

@@ -20,6 +20,8 @@ type SetSecret struct {
 	Unset []string                  // fields to leave out
 	Only  bool                      // leave out all fields that are not set
 	Force bool                      // even if a job uses a field that is left out
+	// Restores is the earlier version whose values the new one has, or 0 if it is no rollback.
+	Restores uint32
 }
 
 func (SetSecret) cost() int                       { return 1 }
@@ -100,7 +102,7 @@ func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
 		return Result{}, err
 	}
 	next.Versions = append(slices.Clone(old.GetVersions()),
-		&record.SecretVersion{Number: next.Last, At: sc.now, By: actor, Fields: fields})
+		&record.SecretVersion{Number: next.Last, At: sc.now, By: actor, Fields: fields, Restores: op.Restores})
 	if reason := sc.brokenUse(next); reason != "" && !op.Force {
 		return Result{}, conflict(
 			"%s, which this version of %s would not have: set it, too, or repeat this with force (--force)",
@@ -114,7 +116,11 @@ func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
 	if created {
 		typ = "secret.created"
 	}
-	sc.emit(&record.Event{Type: typ, Object: op.Name, Message: fmt.Sprintf("version %d", next.Last)})
+	message := fmt.Sprintf("version %d", next.Last)
+	if op.Restores != 0 {
+		message += fmt.Sprintf(", with the values of version %d", op.Restores)
+	}
+	sc.emit(&record.Event{Type: typ, Object: op.Name, Message: message})
 	return Result{Changed: true, Created: created, Count: int(next.Last)}, nil
 }
 
@@ -362,7 +368,11 @@ func (sc *secrets) fields(name string) []auditField {
 		return nil
 	}
 	newest := rec.Versions[len(rec.Versions)-1]
-	return []auditField{{"version", int64(newest.Number)}, {"fields", truncateAudit(fieldNames(newest))}}
+	fields := []auditField{{"version", int64(newest.Number)}, {"fields", truncateAudit(fieldNames(newest))}}
+	if newest.Restores != 0 {
+		fields = append(fields, auditField{"restores", int64(newest.Restores)})
+	}
+	return fields
 }
 
 // keyForSecrets returns the key with which a task's executor requests secrets from schedulers, "" if the task needs

@@ -31,7 +31,7 @@ type SecretUse struct {
 func (u SecretUse) Key() string { return record.SealedKey(u.Name, u.Field, u.setIn) }
 
 // Resolve returns the stored secrets that a task with this spec gets, by their names in the spec, and a problem for
-// each missing one. pinned has the versions that its deploy began with.
+// each missing one. pinned has the versions that its service's deploy began with.
 func (find SecretFinder) Resolve(spec *api.Spec, pinned map[string]uint32) (map[string]SecretUse, []api.ProblemField) {
 	var missing []api.ProblemField
 	uses := map[string]SecretUse{}
@@ -43,7 +43,7 @@ func (find SecretFinder) Resolve(spec *api.Spec, pinned map[string]uint32) (map[
 			continue
 		}
 		versions := pinned
-		if !RollsOut(spec, ref) {
+		if ref.OnChange != api.SecretByDeploy {
 			versions = nil
 		}
 		use, reason := find.resolveSource(spec.Job, source, versions)
@@ -85,7 +85,7 @@ func (find SecretFinder) resolveSource(
 ) (use SecretUse, reason string) {
 	team, stage, _ := api.JobKey(job).Split()
 	for _, name := range secretNames(team, stage, source.Path) {
-		if v := versionOf(find(name), pinned[name]); v != nil {
+		if v := SecretVersion(find(name), pinned[name]); v != nil {
 			if f := fieldOf(v, source.Field); f != nil {
 				return SecretUse{name, v.Number, f.Name, f.Set}, ""
 			}
@@ -162,7 +162,8 @@ func (find SecretFinder) Logins(spec *api.Spec) map[string]SecretUse {
 	return uses
 }
 
-func versionOf(rec *record.Secret, number uint32) *record.SecretVersion {
+// SecretVersion returns a version of a secret, or nil if it is not kept. rec may be nil.
+func SecretVersion(rec *record.Secret, number uint32) *record.SecretVersion {
 	for _, v := range rec.GetVersions() {
 		if v.Number == number {
 			return v

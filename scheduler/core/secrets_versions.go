@@ -23,7 +23,7 @@ func (find SecretFinder) RolledOut(spec *api.Spec) (all []rotation.Secret) {
 	}
 	for name, use := range lastChanged {
 		all = append(all, rotation.Secret{Name: name, Newest: use.Version, ChangedIn: use.setIn,
-			ChangedAt: versionOf(find(name), use.setIn).GetAt()})
+			ChangedAt: SecretVersion(find(name), use.setIn).GetAt()})
 	}
 	slices.SortFunc(all, func(a, b rotation.Secret) int { return strings.Compare(a.Name, b.Name) })
 	return all
@@ -32,7 +32,7 @@ func (find SecretFinder) RolledOut(spec *api.Spec) (all []rotation.Secret) {
 // Rotation returns the state of a job with these deploys for package rotation.
 func (find SecretFinder) Rotation(job *record.Job, deploys []*record.Deploy) rotation.Job {
 	out := rotation.Job{Deploys: deploys, Rejected: job.RejectedSecrets}
-	out.Exists = func(name string, version uint32) bool { return versionOf(find(name), version) != nil }
+	out.Exists = func(name string, version uint32) bool { return SecretVersion(find(name), version) != nil }
 	for _, d := range deploys {
 		if d.Number == job.Deploy {
 			out.Current = d

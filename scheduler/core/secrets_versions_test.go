@@ -164,7 +164,7 @@ func TestSecret_IsInUseUntilTheDeployThatDropsItHasSucceeded(t *testing.T) {
 	for range versionsKept {
 		w.rotate()
 	}
-	require.NotNil(t, versionOf(w.core.findSecret("shop/db"), 1), "deploy 2 is pinned to it")
+	require.NotNil(t, SecretVersion(w.core.findSecret("shop/db"), 1), "deploy 2 is pinned to it")
 	w.succeed()
 	w.must(RemoveSecret{Name: "shop/db"})
 }

@@ -81,7 +81,7 @@ func (s *handlerDeps) secretMasker(t *record.Task) *strings.Replacer {
 	d := v.Deploy(t.Job, t.Deploy)
 	var lines, pairs []string
 	if spec := s.specs.Get(d); spec != nil {
-		uses, _ := core.SecretFinder(v.Secret).Resolve(&spec.Spec, d.Secrets)
+		uses, _ := core.SecretFinder(v.Secret).Resolve(&spec.Spec, pinnedSecrets(v, t))
 		for _, use := range uses {
 			value, _ := s.decryptSecret(v, use) // one that cannot be read cannot be masked
 			lines = slices.AppendSeq(lines, strings.Lines(string(value)))

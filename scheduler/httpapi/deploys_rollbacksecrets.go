@@ -22,5 +22,5 @@ func (s *handlerDeps) rollbackSecrets(v *engine.View, r *record.Job, to *record.
 		return job.ForReversal(to)
 	}
 	job.Repeated = decision.Earlier
-	return job.PlanRollback(to, find.RolledOut(&parsed.Spec))
+	return job.ForRollback(to, find.RolledOut(&parsed.Spec))
 }

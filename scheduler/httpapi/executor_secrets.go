@@ -62,7 +62,7 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 		_, _, err := s.Scheduler.Do(r.Context(), core.Request{Op: read})
 		return out, err
 	}
-	if err := s.addStoredSecrets(out, versions, v, spec, v.Deploy(t.Job, t.Deploy)); err != nil {
+	if err := s.addStoredSecrets(out, versions, v, spec, pinnedSecrets(v, t)); err != nil {
 		return nil, err
 	}
 	if len(versions)+len(read.Vault) == 0 {
@@ -72,11 +72,26 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 	return out, err
 }
 
-// addStoredSecrets adds the stored secrets and logins of a deploy to out, and their versions to versions.
+// pinnedSecrets returns the versions that a task gets of the secrets with on_change: deploy. For a run of
+// update.before, they are those of the deploy that has started it.
+func pinnedSecrets(v *engine.View, t *record.Task) map[string]uint32 {
+	pinned := v.Deploy(t.Job, t.Deploy).GetSecrets()
+	if owner := v.Job(t.Job).GetWorkflow(); owner != "" && t.Job == api.PartKey(owner, api.BeforeTask) {
+		v.Deploys(owner, func(d *record.Deploy) bool {
+			if d.Before.GetRun() == t.Run {
+				pinned = d.Secrets
+			}
+			return true
+		})
+	}
+	return pinned
+}
+
+// addStoredSecrets adds the stored secrets and logins of a spec to out, and their versions to versions.
 func (s *handlerDeps) addStoredSecrets(
-	out *api.TaskSecrets, versions map[string]uint32, v *engine.View, spec *api.Spec, d *record.Deploy,
+	out *api.TaskSecrets, versions map[string]uint32, v *engine.View, spec *api.Spec, pinned map[string]uint32,
 ) error {
-	uses, missing := core.SecretFinder(v.Secret).Resolve(spec, d.Secrets)
+	uses, missing := core.SecretFinder(v.Secret).Resolve(spec, pinned)
 	if len(missing) > 0 {
 		p := newProblem(http.StatusServiceUnavailable, "%s: %s", missing[0].Location, missing[0].Message).
 			withKind("secret-missing").retryAfter(5)

@@ -263,6 +263,11 @@ func (r routes) secrets() {
 			"their tasks, or by a deploy that begins now, as they specify.",
 		perm: deployer(ofSecret), maxBody: maxSecretBody, extraStatuses: []int{http.StatusCreated}},
 		secrets.setSecret)
+	write(r, operation{id: "roll-back-secret", route: "POST " + path + "/rollback",
+		summary: "Store the values of an earlier version of a secret as a new version",
+		description: "Jobs get it like any new version. Without `to`, nothing changes if the newest version is " +
+			"already a rollback: the status is 200 for an hour, and 409 after that.",
+		perm: deployer(ofSecret), maxBody: maxSmallBody, optionalBody: true}, secrets.rollBackSecret)
 	handle(r,
 		operation{id: "remove-secret", route: "DELETE " + path, summary: "Remove a stored secret with all its versions",
 			description: "Rejected while jobs or Git repositories use the secret, unless `force` is true.",

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -97,53 +96,77 @@ func (s secretHandlers) setSecret(
 	if err != nil {
 		return nil, err
 	}
-	keys, w := s.Keys(), writeRequestOf(ctx)
-	w.digest = keys.Conceal(w.digest)
+	w := writeRequestOf(ctx)
+	w.digest = s.Keys().Conceal(w.digest)
+	change := secretChange{values: values, unset: req.Unset, only: req.Only, force: req.Force}
 	for attempt := 1; ; attempt++ {
 		v := s.Scheduler.View()
-		old := v.Secret(in.key())
-		if !isRetry(ctx, v) && s.isUnchanged(v, old, values, req) {
+		if old := v.Secret(in.key()); !isRetry(ctx, v) && s.isUnchanged(v, old, values, req) {
 			return reply(api.WrittenSecret{Name: in.key(), Version: old.GetLast()}), nil
 		}
-		if !isRetry(ctx, v) && !req.Force {
-			isRemoved := func(field string) bool {
-				return slices.Contains(req.Unset, field) || req.Only && values[field] == nil
-			}
-			if err := s.checkRepositoryUse(callerOf(ctx), v, in.key(), isRemoved); err != nil {
-				return nil, err
-			}
-		}
-		op := core.SetSecret{
-			Name:  in.key(),
-			After: old.GetLast(),
-			Set:   map[string]*record.Sealed{},
-			Unset: req.Unset,
-			Only:  req.Only,
-			Force: req.Force,
-		}
-		for field, value := range values {
-			sealed, err := keys.Seal(record.SealedKey(op.Name, field, op.After+1), value)
-			if errors.Is(err, secrets.ErrNoKey) {
-				return nil, newProblem(http.StatusConflict, "the schedulers have no key to encrypt secrets with: "+
-					"an operator makes one with `perigee secret key`, and names its file in secrets.key").
-					withKind("conflict")
-			} else if err != nil {
-				return nil, err
-			}
-			op.Set[field] = sealed
-		}
-		result, v, err := s.execute(ctx, op)
+		resp, err := s.storeVersion(ctx, v, in.key(), change)
 		var p *problem
-		if errors.As(err, &p) && p.Status == http.StatusPreconditionFailed && attempt < maxSetAttempts {
-			continue
+		isStale := errors.As(err, &p) && p.Status == http.StatusPreconditionFailed
+		if !isStale || attempt == maxSetAttempts {
+			return resp, err
 		}
-		if err != nil {
+	}
+}
+
+// secretChange is a core.SetSecret whose values are not encrypted yet.
+type secretChange struct {
+	values      map[string][]byte // by field
+	unset       []string
+	only, force bool
+	restores    uint32
+}
+
+func (c secretChange) removes(field string) bool {
+	return slices.Contains(c.unset, field) || c.only && c.values[field] == nil
+}
+
+// storeVersion stores the version of a secret that follows the newest one in a view.
+func (s secretHandlers) storeVersion(
+	ctx context.Context, v *engine.View, name string, change secretChange,
+) (*opResponse[api.WrittenSecret], error) {
+	if !isRetry(ctx, v) && !change.force {
+		if err := s.checkRepositoryUse(callerOf(ctx), v, name, change.removes); err != nil {
 			return nil, err
 		}
-		return replyToWrite(result, result.Created,
-			api.WrittenSecret{Name: in.key(), Version: uint32(result.Count), Changed: true,
-				Users: s.usersOf(callerOf(ctx), v, in.key(), slices.Collect(maps.Keys(values))...)}), nil
 	}
+	op := core.SetSecret{Name: name, After: v.Secret(name).GetLast(), Set: map[string]*record.Sealed{},
+		Unset: change.unset, Only: change.only, Force: change.force, Restores: change.restores}
+	for field, value := range change.values {
+		sealed, err := s.Keys().Seal(record.SealedKey(name, field, op.After+1), value)
+		if errors.Is(err, secrets.ErrNoKey) {
+			return nil, newProblem(http.StatusConflict, "the schedulers have no key to encrypt secrets with: "+
+				"an operator makes one with `perigee secret key`, and names its file in secrets.key").
+				withKind("conflict")
+		} else if err != nil {
+			return nil, err
+		}
+		op.Set[field] = sealed
+	}
+	result, v, err := s.execute(ctx, op)
+	if err != nil {
+		return nil, err
+	}
+	stored := core.SecretVersion(v.Secret(name), uint32(result.Count))
+	return replyToWrite(result, result.Created, api.WrittenSecret{
+		Name: name, Version: uint32(result.Count), Changed: true, Restores: stored.GetRestores(),
+		Users: s.usersOf(callerOf(ctx), v, name, changedFields(stored)...),
+	}), nil
+}
+
+// changedFields returns the names of the fields that a version has set. It may be nil.
+func changedFields(version *record.SecretVersion) []string {
+	names := []string{}
+	for _, f := range version.GetFields() {
+		if f.Set == version.Number {
+			names = append(names, f.Name)
+		}
+	}
+	return names
 }
 
 // isUnchanged reports whether a secret already has the values of a request. Without this check, each build that sets
@@ -160,12 +183,8 @@ func (s secretHandlers) isUnchanged(
 	}
 	same := 0
 	for _, f := range fields {
-		key := record.SealedKey(old.Name, f.Name, f.Set)
-		if value, wanted := values[f.Name]; wanted {
-			if stored, err := s.Keys().Open(key, v.Sealed(key)); err == nil &&
-				subtle.ConstantTimeCompare(stored, value) == 1 {
-				same++
-			}
+		if value, wanted := values[f.Name]; wanted && s.hasValue(v, old.Name, f, value) {
+			same++
 		}
 	}
 	return same == len(values)
@@ -228,13 +247,11 @@ func (s secretHandlers) apiSecret(c *caller, v *engine.View, rec *record.Secret)
 	})
 	for _, r := range slices.Backward(rec.Versions) {
 		version := api.SecretVersion{
-			Version: r.Number, By: r.By, At: millis(r.At), Fields: []string{}, Changed: []string{},
+			Version: r.Number, By: r.By, At: millis(r.At), Fields: []string{}, Changed: changedFields(r),
+			Restores: r.Restores,
 		}
 		for _, f := range r.Fields {
 			version.Fields = append(version.Fields, f.Name)
-			if f.Set == r.Number {
-				version.Changed = append(version.Changed, f.Name)
-			}
 			key := record.SealedKey(rec.Name, f.Name, f.Set)
 			sealed := v.Sealed(key)
 			switch _, err := s.Keys().Open(key, sealed); {

@@ -103,7 +103,7 @@ func (s *handlerDeps) useOf(v *engine.View, r *record.Job, secret string, fields
 // versionInUse returns the version of a secret that a running task has: the version pinned by its deploy, or the newest
 // when the task started.
 func versionInUse(v *engine.View, t *record.Task, rec *record.Secret) uint32 {
-	if pinned := v.Deploy(t.Job, t.Deploy).GetSecrets()[rec.Name]; pinned != 0 {
+	if pinned := pinnedSecrets(v, t)[rec.Name]; pinned != 0 {
 		return pinned
 	}
 	version := rec.Versions[0].Number

@@ -17,7 +17,8 @@ func (s *Server) ProbeSecrets(of core.DeployOf) error {
 	}
 	err := s.checkBuckets(&parsed.Spec)
 	if err == nil {
-		err = s.addStoredSecrets(&api.TaskSecrets{Values: map[string][]byte{}}, map[string]uint32{}, v, &parsed.Spec, d)
+		err = s.addStoredSecrets(&api.TaskSecrets{Values: map[string][]byte{}}, map[string]uint32{}, v, &parsed.Spec,
+			d.Secrets)
 	}
 	if err != nil {
 		return errors.New(problemOf(err).Detail)

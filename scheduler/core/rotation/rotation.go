@@ -129,6 +129,9 @@ func (j Job) ForRollback(to *record.Deploy, secrets []Secret) Choice {
 			continue
 		}
 		c[i].Note = fmt.Sprintf("the newest; deploy %d had version %d", to.Number, had)
+		if j.Exists(s.Name, had) {
+			c[i].Note += fmt.Sprintf(", which `perigee secret rollback %s --to %d` restores", s.Name, had)
+		}
 	}
 	return c
 }
@@ -140,20 +143,6 @@ func (j Job) hasVersionsOf(d *record.Deploy) bool {
 		}
 	}
 	return true
-}
-
-// PlanRollback is ForRollback with advice that holds only until the rollback has begun.
-func (j Job) PlanRollback(to *record.Deploy, secrets []Secret) Choice {
-	c, before := j.ForRollback(to, secrets), j.BeforeRotation()
-	if before == nil || j.ChangesOnlySecrets(to) {
-		return c
-	}
-	for i, s := range c {
-		if s.Note != "" && before.Secrets[s.Name] != s.Version {
-			c[i].Note += fmt.Sprintf("; to undo the secret's deploy, roll back to deploy %d instead", before.Number)
-		}
-	}
-	return c
 }
 
 // ForReversal returns exactly the versions of a deploy, for instances that return to it.
