@@ -65,7 +65,7 @@ func (t *task) mayHaveWritten() bool {
 		return true
 	case rec.State.Terminal():
 		return !t.hasFullAccount
-	case rec.State == taskUnreachable, t.class.storage.isUnreachable(t):
+	case rec.State == taskUnreachable, t.class.isAway(t):
 		return true
 	}
 	return !t.awaitsInputs()

@@ -150,6 +150,17 @@ func TestVolumeData_ALostAgentMayHaveStartedTheCommand(t *testing.T) {
 	}
 }
 
+func TestVolumeData_ADisconnectedAgentMayHaveStartedTheCommand(t *testing.T) {
+	c := newDatabase(t)
+	c.startWith(2, isFetching)
+	c.must(c.versionOf(2, oneRetry+artifact))
+	j := c.core.jobByKey[database]
+	require.False(t, j.rollout.keepsData())
+	c.agent(j.slot(0).live[0].rec.Agent).up = false
+	c.run(5)
+	require.True(t, j.rollout.keepsData())
+}
+
 func TestVolumeData_CountsAnEarlierFailedDeployUntilItIsRolledBack(t *testing.T) {
 	c := newDatabase(t)
 	c.startWith(2, commandFails)

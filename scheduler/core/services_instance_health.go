@@ -97,7 +97,10 @@ func (s *state) isConfirmed(t *task) bool { return s.routeOf(t).Contact == servi
 // serves reports whether clients can count on a task. Being ready includes its ServerSet and its load balancer.
 func (s *state) serves(t *task) bool { return s.routeOf(t).Serves() }
 
-func (s *state) hasUnreachableVolume(t *task) bool { return s.storage.isUnreachable(t) }
+func (s *state) hasUnreachableVolume(t *task) bool {
+	isUnreachable := func(v *volume) bool { return v.isNeeded() && v.rec.UnreachableAt != 0 }
+	return t.class.isStateful() && slices.ContainsFunc(s.storage.byJob[t.rec.Job].attached(t.rec.Instance), isUnreachable)
+}
 
 // isAvailable reports whether an instance is healthy. It is fast for the steady ones.
 func (s *state) isAvailable(j *job, number uint32) bool {

@@ -52,6 +52,9 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	cl.placing = placement.NewClass(u.Requirements, runtime, d.rec.Number, s.cfg.Overhead, j.siblings)
 	cl.placing.Launched, cl.placing.Budget = cl.launchedTasks, s.budgetOf(j)
 	cl.setStorage(&s.storage)
+	if cl.isStateful() {
+		cl.isAway = s.isAway
+	}
 	cl.placing.Team, cl.placing.Production = j.team, s.isProduction(j)
 	cl.placing.StopTime = s.stopTime(&full)
 	cl.placing.Wanted = func() int { return int(j.rec.Instances) }

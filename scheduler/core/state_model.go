@@ -88,12 +88,12 @@ type class struct {
 	specJSON     json.RawMessage  // see encodedSpec
 	tasks        int              // number of live tasks
 	replaceAfter int64
-	restart      api.Restart  // backoff between attempts; the defaults for runs
-	binder       *binder      // see class.bind
-	graph        *flow.Graph  // of a workflow; see class.tasksGraph
-	volumes      []api.Volume // the persistent ones
-	storage      *storage
-	rollsSecrets bool // new versions of its secrets are deployed
+	restart      api.Restart      // backoff between attempts; the defaults for runs
+	binder       *binder          // see class.bind
+	graph        *flow.Graph      // of a workflow; see class.tasksGraph
+	volumes      []api.Volume     // the persistent ones
+	isAway       func(*task) bool // state.isAway; only set if it has volumes
+	rollsSecrets bool             // new versions of its secrets are deployed
 
 	preflights     preflight.Checks
 	preemptionWait preemptionWait

@@ -110,12 +110,6 @@ func newStorage() storage {
 
 func (st *storage) isMountTaken(host, root string) bool { return st.mounts[hostMount{host, root}] > 0 }
 
-// isUnreachable reports whether a task needs a volume whose agent is not connected.
-func (st *storage) isUnreachable(t *task) bool {
-	isAway := func(v *volume) bool { return v.isNeeded() && v.rec.UnreachableAt != 0 }
-	return t.class.isStateful() && slices.ContainsFunc(st.byJob[t.rec.Job].attached(t.rec.Instance), isAway)
-}
-
 func (st *storage) countMount(rec *record.Volume, n int) {
 	if key := (hostMount{rec.Host, rec.Mount}); rec.Mount != "" {
 		st.mounts[key] += n
@@ -262,7 +256,6 @@ func (s *state) mayHaveData(v *volume) bool {
 // setStorage sets the persistent volumes of a new class.
 func (cl *class) setStorage(st *storage) {
 	cl.volumes, cl.placing.IsMountTaken = cl.spec.PersistentVolumes(), st.isMountTaken
-	cl.storage = st
 	if cl.isStateful() {
 		cl.replaceAfter = -1
 	}
