@@ -128,6 +128,7 @@ func (w *world) prepare(command string, ids map[string]string) {
 		})
 	}
 	if strings.Contains(command, "/v1/volumes?") {
+		w.deliver(core.Subscribed{FrameworkID: w.engine.View().Cluster().FrameworkId}) // again, after the step-down
 		w.listVolumes("shop/prod/db")
 	}
 	w.prepareDeploy(command, ids)
