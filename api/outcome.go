@@ -16,7 +16,7 @@ const (
 	OutcomeFailed     OutcomeState = "failed"      // failed, and nothing is rolled back
 	OutcomePaused     OutcomeState = "paused"      // failed, and waits until a user resumes it or rolls it back
 	OutcomeRolledBack OutcomeState = "rolled_back" // failed, and instances are back on the earlier spec
-	OutcomeCancelled  OutcomeState = "cancelled"   // cancelled by a user, and instances are back on the earlier spec
+	OutcomeCancelled  OutcomeState = "cancelled"   // cancelled by a user; unless it was a rollback, it is undone
 	OutcomeSuperseded OutcomeState = "superseded"  // replaced by a later change
 )
 

@@ -377,6 +377,9 @@ func (v *rolloutView) cancelHint() string {
 	if v.deploy.Rollout.Back == 0 {
 		return ""
 	}
+	if v.deploy.Kind == api.DeployOfRollback {
+		return fmt.Sprintf(", `perigee cancel %s` stops it", v.deploy.Job)
+	}
 	return fmt.Sprintf(", `perigee cancel %s` rolls back to deploy %d", v.deploy.Job, v.deploy.Rollout.Back)
 }
 

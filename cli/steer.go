@@ -88,9 +88,9 @@ func cancelCommand(a *app) *cobra.Command {
 		Use: "cancel JOB [NUMBER]|JOB/RUN|GROUP", Short: "Cancel a deploy, runs or a deploy group",
 		Args: cobra.RangeArgs(1, 2),
 		Long: `Cancels the deploy of a job that is in progress: its instances return to the earlier spec.
-With a NUMBER, only that deploy is cancelled. JOB/RUN kills a run, which is not retried,
-and JOB --group does that for all runs of a group. GROUP cancels the deploys of all jobs in
-a deploy group.
+A rollback only stops. With a NUMBER, only that deploy is cancelled. JOB/RUN kills a run,
+which is not retried, and JOB --group does that for all runs of a group. GROUP cancels the
+deploys of all jobs in a deploy group.
 
 ` + cancelWorkflowHelp,
 		Example: "  perigee cancel web/prod/checkout --reason 'wrong branch'\n" +

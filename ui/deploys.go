@@ -129,7 +129,8 @@ func (s *Server) addDeployPages() {
 				_, err := v.PauseDeploy(v.ctx(), v.job(), n, reason, writeOptions())
 				return err
 			}),
-		deployAction("resume", "resume-deploy", "Resume", "Continues the deploy. Earlier failures no longer count.",
+		deployAction("resume", "resume-deploy", "Resume",
+			"Continues the deploy. If failures have paused it, they no longer count.",
 			"The deploy continues.", false,
 			func(v *visit, n uint32, reason string) error {
 				_, err := v.ResumeDeploy(v.ctx(), v.job(), n, reason, writeOptions())
@@ -137,7 +138,7 @@ func (s *Server) addDeployPages() {
 			}),
 		promoteAction(),
 		deployAction("cancel", "cancel-deploy", "Cancel and roll back",
-			"Ends the deploy. Instances return to the last deploy that succeeded, if there is one.",
+			"Ends the deploy. Instances return to the last deploy that succeeded, if there is one. A rollback only stops.",
 			"The deploy is cancelled.", true,
 			func(v *visit, n uint32, reason string) error {
 				_, err := v.CancelDeploy(v.ctx(), v.job(), n, reason, writeOptions())

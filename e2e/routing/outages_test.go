@@ -176,7 +176,7 @@ func isRolledBack(s *singleton) {
 }
 
 func isNotUndone(s *singleton) {
-	require.Contains(s, s.AwaitDeployEnd(s.job, 3, api.DeployFailed).Reason, "the rollback is not undone")
+	require.Contains(s, s.AwaitDeployEnd(s.job, 3, api.DeployFailed).Reason, "continues the rollback")
 	require.NotEqual(s, "running", s.current().State)
 }
 

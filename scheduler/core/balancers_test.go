@@ -156,7 +156,7 @@ func TestBalancerSettings_AreAwaitedUntilTheDeadline(t *testing.T) {
 	c.failOver()
 	c.run(10)
 	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
-	require.Contains(t, c.jobRecord(frontend).StopWait, "load balancer has yet to confirm")
+	require.Contains(t, c.jobRecord(frontend).Wait.Describe(), "load balancer has yet to confirm")
 	c.run(150)
 	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
 
@@ -164,7 +164,7 @@ func TestBalancerSettings_AreAwaitedUntilTheDeadline(t *testing.T) {
 	c.failOver()
 	c.run(10)
 	require.Equal(t, "/shop", c.path)
-	require.Empty(t, c.jobRecord(frontend).StopWait)
+	require.Empty(t, c.jobRecord(frontend).Wait.Describe())
 }
 
 func TestBalancerSettings_ThatWereRejectedHoldUpNoRemoval(t *testing.T) {

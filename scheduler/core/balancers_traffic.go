@@ -1,6 +1,11 @@
 package core
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 // A request to a load balancer is not its result. Until that has confirmed a change, requests still go to the old
 // tasks.
@@ -11,12 +16,12 @@ func (t *task) mayGetRequests() bool {
 	return u != nil && t.rec.ReadyAt != 0 && (t.upstream != upstreamUnknown || u.rec.MayHave(t.rec.Id))
 }
 
-// awaitTraffic reports whether a rollback whose instances are ready has to wait for the load balancer, and notes that
-// for Job.stop_wait. The wait has no deadline: ending the rollback would move no traffic either.
-func (ro *rollouts) awaitTraffic(r *rollout) bool {
+// describeTraffic adds whether a rollback whose instances are ready has to wait for the load balancer. The wait has no
+// deadline: ending the rollback would move no traffic either.
+func (ro *rollouts) describeTraffic(r *jobRollout, d *description) {
 	j := r.job
 	if !r.isRollback() || j.target().class.spec.Balancer == nil {
-		return false
+		return
 	}
 	isMisrouted := func(t *task) bool {
 		if t.class.version() == j.target().class.version() {
@@ -24,11 +29,9 @@ func (ro *rollouts) awaitTraffic(r *rollout) bool {
 		}
 		return t.stopping() && t.mayGetRequests()
 	}
-	if !j.hasLiveTask(isMisrouted) {
-		return false
+	if j.hasLiveTask(isMisrouted) {
+		d.Blocker, d.wait = rollout.Dependency, &record.Wait{Kind: waitBalancerTraffic}
 	}
-	j.stopWait = "load balancer has yet to move the traffic"
-	return true
 }
 
 func (j *job) hasLiveTask(matches func(*task) bool) bool {

@@ -108,7 +108,7 @@ func (c *Core) clampTask(t *task) {
 }
 
 // clampRollout is like clampTask for a rollout.
-func (c *Core) clampRollout(r *rollout) {
+func (c *Core) clampRollout(r *jobRollout) {
 	if r == nil {
 		return
 	}
@@ -117,16 +117,13 @@ func (c *Core) clampRollout(r *rollout) {
 		keep = r.policy.Keep.Millis()
 	}
 	ahead := func(rec *record.Rollout) bool {
-		return max(rec.StepAt, rec.ProgressAt, rec.StableAt, rec.FirstStableAt, rec.GateAt, rec.PulseAt) > c.now ||
-			rec.KeepUntil > c.now+keep
+		return max(rec.StepAt, rec.ProgressAt, rec.StableAt, rec.PulseAt) > c.now || rec.KeepUntil > c.now+keep
 	}
 	if !ahead(r.rec) {
 		return
 	}
 	rec := c.editRollout(r)
-	for _, at := range []*int64{
-		&rec.StepAt, &rec.ProgressAt, &rec.StableAt, &rec.FirstStableAt, &rec.GateAt, &rec.PulseAt,
-	} {
+	for _, at := range []*int64{&rec.StepAt, &rec.ProgressAt, &rec.StableAt, &rec.PulseAt} {
 		*at = min(*at, c.now)
 	}
 	rec.KeepUntil = min(rec.KeepUntil, c.now+keep)

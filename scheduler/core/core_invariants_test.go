@@ -91,7 +91,7 @@ func (w *world) checkDeploys(classes map[*class]taskCounts) {
 				t.Fatalf("deploy %d of %s is in progress without a rollout", id.number, id.job)
 			}
 		}
-		if r := j.rollout; r != nil && !j.rec.Paused && !j.rec.Removing && !r.rec.Paused && !r.rec.PulseMissed &&
+		if r := j.rollout; r != nil && !j.rec.Paused && !j.rec.Removing && !r.rec.IsPaused() && !r.rec.PulseMissed &&
 			(r.rec.Phase == phaseMoving || r.rec.Phase == phaseRollingBack) {
 			deploying++
 		}

@@ -437,7 +437,6 @@ func newCore(cfg Config) *Core {
 		} else {
 			c.rollouts.countFailure(t)
 			c.rollouts.countLostAgent(t)
-			c.rollouts.creditStop(t)
 			c.rosters.handleTaskEnd(t)
 			c.services.cancelFailedMove(t)
 		}

@@ -39,7 +39,7 @@ type Observed struct {
 	// Launchable has how many more runs may be launched, for each job with max_running and pending tasks.
 	Launchable map[string]int
 	Flow       FlowStatus
-	// DeadlineStarts has, by job, when its deploy's deadline starts, Unix ms. It is nil unless the master has caused
+	// DeadlineStarts has, by job, from when its deploy's stopwatch counts, Unix ms. It is nil unless the master has caused
 	// delays.
 	DeadlineStarts map[string]int64
 	// Gauges for metrics.

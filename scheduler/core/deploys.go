@@ -181,7 +181,7 @@ func (ds *deploys) busyError(j *job) *Error {
 }
 
 // admissionState returns what admission knows of a rollout, which may be nil.
-func (r *rollout) admissionState() admit.Rollout {
+func (r *jobRollout) admissionState() admit.Rollout {
 	if r == nil {
 		return admit.Rollout{}
 	}

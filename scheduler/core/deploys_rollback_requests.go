@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -93,10 +94,11 @@ func (ds *deploys) redeploy(
 
 // redeployment describes a new deploy of an earlier one's spec.
 type redeployment struct {
-	source  *deploy
-	kind    record.DeployKind
-	secrets rotation.Choice
-	origin  uint32 // for record.Deploy.Origin
+	source   *deploy
+	kind     record.DeployKind
+	secrets  rotation.Choice
+	origin   uint32 // for record.Deploy.Origin
+	isRepeat bool   // of a rollback that has stopped
 }
 
 func (ds *deploys) startRedeployment(
@@ -111,6 +113,11 @@ func (ds *deploys) startRedeployment(
 	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
 	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
 	d.rec.Secrets = again.secrets.Pins()
+	if again.isRepeat && j.canKeepTasksFor(d) {
+		d.rec.Generation = j.target().rec.TaskGeneration()
+		d.class.generation = d.rec.Generation
+		rec.SkipsStandby = true
+	}
 	ds.restoreTaskJobs(j, d, source, notes, actor)
 	rec.InstancesBefore, rec.ScaleBefore = j.rec.Instances, j.snapshotScale()
 	ds.startDeploy(j, d, rec)
@@ -120,8 +127,15 @@ func (ds *deploys) startRedeployment(
 	return result
 }
 
+// canKeepTasksFor reports whether a rollback that has stopped has left tasks that its repetition would start again.
+func (j *job) canKeepTasksFor(d *deploy) bool {
+	last := j.target()
+	isBack := func(t *task) bool { return t.class.version() == last.class.version() && !t.stopping() }
+	return d.runsLike(last) && maps.Equal(d.rec.Secrets, last.rec.Secrets) && j.hasLiveTask(isBack)
+}
+
 // reverseRollout rolls back a deploy that is in progress or still keeps its old set.
-func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string) (Result, *Error) {
+func (ds *deploys) reverseRollout(j *job, r *jobRollout, op RollBack, actor string) (Result, *Error) {
 	if r.rec.Phase == phaseRollingBack {
 		ds.recordEndedBy(r.deploy, cmp.Or(r.deploy.rec.EndedBy, actor))
 		result := unchanged(j)

@@ -79,7 +79,7 @@ func (ds *deploys) checkSecretsExist(d *deploy) *Error {
 func (ds *deploys) startRollback(j *job, to *deploy, repeated *record.Deploy, notes Notes, actor string) Result {
 	state := ds.rotationOf(j)
 	state.Repeated = repeated
-	again := redeployment{source: to, kind: record.DeployKind_DEPLOY_KIND_ROLLBACK,
+	again := redeployment{source: to, kind: record.DeployKind_DEPLOY_KIND_ROLLBACK, isRepeat: repeated != nil,
 		secrets: state.ForRollback(to.rec, ds.rolledOutSecrets(to.class))}
 	if repeated.GetKind() == record.DeployKind_DEPLOY_KIND_ROLLBACK {
 		again.origin = repeated.Origin

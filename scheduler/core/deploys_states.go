@@ -9,14 +9,14 @@ var deployTransitions = map[record.DeployState]map[record.DeployState]string{
 		deploySucceeded:   "all instances serve on its spec, and every step's conditions were met",
 		deployRollingBack: "it failed, or a user cancelled it or rolled it back, and there is a deploy to return to",
 		deployFailed:      "it failed, and no instance can or has to return, or its policy is to stop",
-		deployCancelled:   "a user cancelled it, and no instance can or has to return, or removed its job",
+		deployCancelled:   "a user cancelled it, and no instance can, may or has to return, or removed its job",
 		deployRolledBack:  "a user rolled it back during update.before",
 		deploySuperseded:  "a user started another deploy",
 	},
 	deployRollingBack: {
 		deployRolledBack: "all instances serve on the earlier deploy again",
 		deployCancelled:  "all instances serve on the earlier deploy again, after a user cancelled this one",
-		deployFailed:     "the return made no progress: instances stay on what they run",
+		deployFailed:     "the return has stopped: instances stay on what they run",
 		deploySuperseded: "a user started another deploy, or removed its job",
 	},
 	deploySucceeded: {

@@ -34,15 +34,12 @@ func (j *job) forbidsDowngrade(from, to *class) bool {
 }
 
 // keepsData reports whether a rollout that fails stays as it is, since a rollback would downgrade data.
-func (r *rollout) keepsData() bool {
-	if r.deploy.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK { // its fallback is the newer version
-		return false
-	}
+func (r *jobRollout) keepsData() bool {
 	return r.fallback() != nil && r.job.forbidsDowngrade(r.deploy.class, r.fallback().class)
 }
 
 // describeKeptData says why a rollout is not rolled back, and what a person can do. It follows "not rolled back, ".
-func (r *rollout) describeKeptData() string {
+func (r *jobRollout) describeKeptData() string {
 	return fmt.Sprintf("since a newer version may have changed the data on its persistent volumes: deploy a fix, "+
 		"or run `perigee rollback %s --to %d` if that version can read the data", r.job.rec.Key, r.fallback().rec.Number)
 }

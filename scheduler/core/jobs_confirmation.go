@@ -8,7 +8,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // The success of every change, with or without a deploy, rests only on confirmed tasks, and leaves no surplus task that
@@ -108,73 +109,58 @@ func (j *job) isReadyFor(number uint32, version reconcile.Version) bool {
 	return isSteady && !j.hasWithheldSet() || j.readyTask(number, version) != nil
 }
 
-// describeWait says what a change waits for, given a task from findDoubt.
-func (s *state) describeWait(t *task) string {
+// waitFor returns what a change waits for, given a task from findDoubt.
+func (s *state) waitFor(t *task) *record.Wait {
+	w := &record.Wait{Kind: waitSurplusServing, Instance: t.rec.Instance}
 	switch {
 	case !s.mesos.subscribed:
-		return "tasks are unconfirmed: " + NotConnected
+		return &record.Wait{Kind: waitNoMaster}
 	case t.job.rec.HasInstance(t.rec.Instance):
-		return fmt.Sprintf("instance %d is unconfirmed: its agent %s is not connected", t.rec.Instance, t.rec.Host)
+		w.Kind, w.Detail = waitUnconfirmed, t.rec.Host
 	case t.stopping() && s.isVouchedFor(t):
-		return fmt.Sprintf("surplus instance %d has not stopped", t.rec.Instance)
+		w.Kind = waitSurplusStopping
 	case t.stopping():
-		return fmt.Sprintf("surplus instance %d may still run: its agent %s is not connected", t.rec.Instance, t.rec.Host)
+		w.Kind, w.Detail = waitSurplusUnconfirmed, t.rec.Host
 	}
-	return fmt.Sprintf("surplus instance %d still serves", t.rec.Instance)
+	return w
 }
 
-// noteUnconfirmed says so in Job.stop_wait if a scaling waits for the agent of a task.
+// addDoubt makes a task from findDoubt the blocker of a change whose instances are ready.
+func (s *state) addDoubt(t *task, w *rollout.Waits) {
+	switch isVouchedFor := s.isVouchedFor(t); {
+	case isVouchedFor && s.isInGrace(t):
+		w.Blocker = rollout.Grace
+	case isVouchedFor, t.rec.State == taskUnreachable:
+		w.Blocker = rollout.Unconfirmed
+	default:
+		w.Blocker = rollout.Unjudged
+	}
+	if s.suffersOutage(t.job) {
+		w.Fault = rollout.Outage
+	}
+}
+
+// noteUnconfirmed says so in Job.wait if a scaling waits for the agent of a task.
 func (s *state) noteUnconfirmed(j *job) {
 	isWaiting := j.rec.Scaling.GetState() == deployInProgress || j.rec.Scale.GetState() == deployInProgress
 	if !isWaiting || !s.mesos.subscribed || len(s.absent) == 0 {
 		return
 	}
 	if t := s.findDoubt(j, demandOfScale(s.now)); t != nil && !s.isVouchedFor(t) {
-		j.stopWait = cmp.Or(j.stopWait, s.describeWait(t))
+		j.wait = cmp.Or(j.wait, s.waitFor(t))
 	}
 }
 
-// describeDoubt says why a change has failed, given a task from findDoubt.
-func (s *state) describeDoubt(t *task, deadline api.Duration) string {
-	return fmt.Sprintf("after %s, %s", deadline, s.describeWait(t))
+// describeDoubt says why a change has failed that had a wait from waitFor.
+func describeDoubt(w *record.Wait, deadline api.Duration) string {
+	return fmt.Sprintf("after %s, %s", deadline, w.Describe())
 }
 
-// awaitsMesos reports whether a change that is due waits a fifth of its deadline longer, to learn whether a task from
-// findDoubt, which may be nil, is lost. By default Mesos takes as long as the deadline for that, and a lost machine
-// fails no change.
-func (s *state) awaitsMesos(t *task, due int64, deadline api.Duration) bool {
-	isUndecided := t != nil && !s.isVouchedFor(t) && t.rec.State != taskUnreachable
-	return isUndecided && s.now < due+deadline.Millis()/5 // findDoubt has set a timer
-}
-
-// checkConfirmation reports whether a deploy whose last step is complete may succeed, and fails it at its deadline.
-func (ro *rollouts) checkConfirmation(r *rollout, step steps.Step) bool {
+// demand returns what the last step of a deploy asks of its tasks.
+func (r *jobRollout) demand() demand {
 	d := demand{since: r.deploy.rec.CreatedAt, version: r.deploy.class.version(), isDeploy: true}
 	if !r.rec.InstancesChanged { // any surplus is that of a scale
 		d.since = math.MaxInt64
 	}
-	t := ro.findDoubt(r.job, d)
-	if t == nil {
-		return true
-	}
-	isHeld := ro.awaitsEndOfOutage(r.job) && ro.now-r.rec.FirstStableAt >= r.policy.Deadline.Millis()/2
-	if r.rec.Phase != phaseMoving || isHeld { // a bake, a gate or a promotion uses none of the deadline
-		ro.editRollout(r).FirstStableAt = ro.now
-		ro.setPhase(r, phaseMoving)
-	}
-	due := r.policy.FailsAt(r.rec, step, ro.deadlineStart(r))
-	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) || ro.awaitsMesos(t, due, r.policy.Deadline) {
-		r.job.stopWait = cmp.Or(r.job.stopWait, ro.describeWait(t))
-		return false
-	}
-	nextStep := "Check the machine, and start its Mesos agent. Then deploy again."
-	if ro.isVouchedFor(t) {
-		nextStep = "Find out why the remaining instances do not serve. Then deploy again."
-	}
-	ro.failDeploy(r, ro.describeDoubt(t, r.policy.Deadline), api.Diagnosis{
-		Cause:    "The deploy could not be confirmed: " + ro.describeWait(t) + ".",
-		NextStep: nextStep,
-		Command:  "perigee explain " + r.job.rec.Key,
-	})
-	return false
+	return d
 }

@@ -144,9 +144,9 @@ func TestScaling_SaysThatItWaitsForAnAgent(t *testing.T) {
 	c.runAway(2, true, agent)
 	c.submit(c.service(frontend, 1))
 	c.runAway(5, true, agent)
-	require.Contains(t, c.jobRecord(frontend).StopWait, "instance 0 is unconfirmed")
+	require.Contains(t, c.jobRecord(frontend).Wait.Describe(), "instance 0 is unconfirmed")
 	c.agent(agent).up = true
 	c.runAway(10, true)
 	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scaling.State)
-	require.Empty(t, c.jobRecord(frontend).StopWait)
+	require.Empty(t, c.jobRecord(frontend).Wait.Describe())
 }

@@ -86,7 +86,7 @@ func (ds *deploys) putInstances(j *job, n uint32, op PutJob, actor string) Resul
 }
 
 // putInstancesAfter changes the number of instances that a service gets after update.before.
-func (ds *deploys) putInstancesAfter(r *rollout, n uint32) Result {
+func (ds *deploys) putInstancesAfter(r *jobRollout, n uint32) Result {
 	planned := uint32(r.instancesAfter())
 	if r.rec.InstancesAfter != nil {
 		planned = *r.rec.InstancesAfter

@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/group"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -180,42 +181,47 @@ func describeDeployEnd(d *record.Deploy) string {
 
 // checkScalingDeadline fails a scaling if no further instance has become ready for update.deadline.
 func (js *jobs) checkScalingDeadline(j *job, rec *record.Scaling, tally instanceTally) {
-	clockWentBack := rec.ProgressAt > js.now
-	if clockWentBack || tally.ready > int(rec.MaxReady) {
-		rec = js.restartScalingDeadline(j, rec)
-		rec.MaxReady = uint32(tally.ready)
+	waits, length := js.waitsOf(j, tally), j.target().class.spec.Update.Deadline
+	if tally.ready > int(rec.MaxReady) || waits.HasFreshStart(rec.ProgressAt) {
+		rec = js.editScaling(j, rec)
+		rec.MaxReady = max(rec.MaxReady, uint32(tally.ready))
+		rec.ProgressAt, rec.Stopwatch = js.now, nil
 	}
-	if !js.mesos.subscribed {
-		return // checked again on subscription
+	deadline := rollout.Deadline{ProgressAt: rec.ProgressAt, Watch: rec.Stopwatch,
+		Limit: length.Millis() + rollout.ExtraTime(waits.Blocker, length.Millis())}
+	clock := js.clockFor(j, deadline.SavedAt())
+	if deadline = deadline.Advance(waits.StoppedBy(), clock); deadline.Watch != rec.Stopwatch {
+		rec = js.editScaling(j, rec)
+		rec.ProgressAt, rec.Stopwatch = deadline.ProgressAt, deadline.Watch
 	}
-	deadline := j.target().class.spec.Update.Deadline
-	elapsed := js.now - js.startOf(j.scalingDeadline(rec))
-	isHeld := elapsed >= deadline.Millis()/2 &&
-		(js.rollouts.awaitsEndOfOutage(j) || tally.awaitsOnlyMachines() || j.beforeRollout() != nil)
-	awaitsOnlyGrace := tally.starting == 0 && tally.doubt != nil &&
-		js.isVouchedFor(tally.doubt) && js.isInGrace(tally.doubt)
-	isExcused := elapsed >= deadline.Millis() && (awaitsOnlyGrace || js.rollouts.excusesDelay(j))
-	if isHeld || isExcused {
-		rec = js.restartScalingDeadline(j, rec)
+	if deadline.IsOver(clock) {
+		js.endScaling(j, rec, deployFailed, validText(js.describeMissedDeadline(j, tally, length)))
+	} else if at := deadline.WakeAt(clock); at != 0 {
+		js.touchAt(j, at)
 	}
-	due := js.startOf(j.scalingDeadline(rec)) + deadline.Millis()
-	if due > js.now {
-		if w := js.nextStopwatch(j.scalingDeadline(rec)); w != nil {
-			js.editScaling(j, rec).Stopwatch = w
-		}
-		js.touchAt(j, due)
-		return
+}
+
+// waitsOf returns what a scaling waits for.
+func (js *jobs) waitsOf(j *job, tally instanceTally) *rollout.Waits {
+	w := &rollout.Waits{}
+	for _, in := range tally.awaited {
+		w.Instances = append(w.Instances, js.waitingInstance(j, in.number, in.task))
 	}
-	if tally.starting == 0 && js.awaitsMesos(tally.doubt, due, deadline) {
-		return
+	switch {
+	case j.beforeRollout() != nil:
+		w.Blocker = rollout.Hook
+	case tally.starting == 0 && tally.doubt != nil:
+		js.addDoubt(tally.doubt, w)
+	default:
+		js.addFault(j, w)
 	}
-	js.endScaling(j, rec, deployFailed, validText(js.describeMissedDeadline(j, tally, deadline)))
+	return w
 }
 
 func (js *jobs) describeMissedDeadline(j *job, tally instanceTally, deadline api.Duration) string {
 	t := tally.example
 	if t == nil && tally.starting == 0 && tally.doubt != nil {
-		return js.describeDoubt(tally.doubt, deadline)
+		return describeDoubt(js.waitFor(tally.doubt), deadline)
 	}
 	reason := fmt.Sprintf("no instance became ready within %s: %d of %d are", deadline, tally.ready, j.rec.Instances)
 	if t == nil {
@@ -226,12 +232,6 @@ func (js *jobs) describeMissedDeadline(j *job, tally instanceTally, deadline api
 		detail = js.offers.explainTask(t)
 	}
 	return reason + fmt.Sprintf("; instance %d is %s", t.rec.Instance, steps.DescribeTask(j.rec, t.rec, detail))
-}
-
-func (s *state) restartScalingDeadline(j *job, rec *record.Scaling) *record.Scaling {
-	rec = s.editScaling(j, rec)
-	rec.ProgressAt = s.now
-	return rec
 }
 
 // editScaling returns the job's scaling or scale for editing. Editing a job may copy it, so rec only says which.

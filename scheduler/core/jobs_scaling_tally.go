@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
@@ -40,11 +39,16 @@ type instanceTally struct {
 	blocked  int      // per-agent, on a full or unreachable agent
 	optional int      // pending, above autoscale.min
 	starting int      // all others
-	away     int      // of the starting ones: see awaitsMachine
 
-	tolerated int   // update.failures
-	example   *task // of the first instance that is failing, blocked or starting; may be nil
-	doubt     *task // see findDoubt
+	awaited   []awaitedInstance // the failing, blocked and starting ones
+	tolerated int               // update.failures
+	example   *task             // of the first instance that is failing, blocked or starting; may be nil
+	doubt     *task             // see findDoubt
+}
+
+type awaitedInstance struct {
+	number uint32
+	task   *task // of the demanded version; may be nil
 }
 
 // tallyInstances counts the instances for a change. A paused job has none to wait for.
@@ -66,21 +70,20 @@ func (s *state) tallyInstances(j *job, d demand) instanceTally {
 		case s.excuses(j, number, d):
 			tally.damaged = append(tally.damaged, number)
 		default:
-			t, starting := j.slot(number).newest(), tally.starting
+			t := j.slot(number).newest()
 			if d.version != reconcile.None {
 				t = j.slot(number).onVersion(d.version)
 			}
-			tally.add(t, cl, s.isCrashLooping(t))
-			if tally.starting > starting && s.awaitsMachine(j, number) {
-				tally.away++
-			}
+			tally.add(number, t, cl, s.isCrashLooping(t))
 		}
 	}
 	hasLostAll := tally.ready == 0 && d.needsOneReady
 	keepsSurplus := tally.doubt != nil && s.serves(tally.doubt) // for a remaining instance
 	if len(tally.damaged) > 0 && (hasLostAll || keepsSurplus) {
 		tally.starting++
-		tally.example = cmp.Or(tally.example, j.slot(tally.damaged[0]).newest())
+		first := awaitedInstance{tally.damaged[0], j.slot(tally.damaged[0]).newest()}
+		tally.awaited = append(tally.awaited, first)
+		tally.example = cmp.Or(tally.example, first.task)
 	}
 	return tally
 }
@@ -94,18 +97,8 @@ func (s *state) excuses(j *job, number uint32, d demand) bool {
 	return state.Served != reconcile.None && state.Exit != instance.Paused
 }
 
-// awaitsMachine reports whether an instance waits for a lost machine, or for a drained one that has its volumes.
-func (s *state) awaitsMachine(j *job, number uint32) bool {
-	isDrained := func(v *volume) bool { return s.userOf(v) == nil && s.placer.IsDraining(v.rec.Host) }
-	return slices.ContainsFunc(j.slot(number).live, s.isAway) ||
-		slices.ContainsFunc(s.storage.byJob[j.rec.Key].attached(number), isDrained)
-}
-
-// awaitsOnlyMachines reports whether the return of machines is all that the instances lack.
-func (c instanceTally) awaitsOnlyMachines() bool { return c.away > 0 && c.away == c.starting }
-
 // add counts an instance that is not ready. t is its task of the class, or nil.
-func (c *instanceTally) add(t *task, cl *class, isCrashLooping bool) {
+func (c *instanceTally) add(number uint32, t *task, cl *class, isCrashLooping bool) {
 	switch autoscale := cl.spec.Autoscale; {
 	case t == nil:
 		c.starting++
@@ -119,6 +112,7 @@ func (c *instanceTally) add(t *task, cl *class, isCrashLooping bool) {
 	default:
 		c.starting++
 	}
+	c.awaited = append(c.awaited, awaitedInstance{number, t})
 	if c.example == nil {
 		c.example = t
 	}

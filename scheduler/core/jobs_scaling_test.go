@@ -163,7 +163,7 @@ func TestScale_IgnoresTheCanaryOfAPausedDeploy(t *testing.T) {
 	c.fails = func(deploy uint32) bool { return deploy == 2 }
 	c.submit(c.file(2, pauses, `"env":{"V":"2"}`))
 	c.pass(5 * minute)
-	require.True(t, c.core.jobByKey[scaledJob].rollout.rec.Paused)
+	require.True(t, c.core.jobByKey[scaledJob].rollout.rec.IsPaused())
 	c.submit(ScaleJob{Job: scaledJob, Instances: 4})
 	require.Equal(t, deployInProgress, c.scale().State)
 	for c.scale().State == deployInProgress {

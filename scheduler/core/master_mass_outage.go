@@ -217,7 +217,7 @@ func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason)
 
 // isOutageBeyondDeploy reports whether an outage has taken all agents of a per-agent service, including one that its
 // deploy had not reached, or had finished with. Its version is then not the cause.
-func (s *state) isOutageBeyondDeploy(r *rollout) bool {
+func (s *state) isOutageBeyondDeploy(r *jobRollout) bool {
 	j, version := r.job, r.deploy.class.version()
 	if s.cluster.Outage == nil || !s.placer.NeedsLostAgent(r.deploy.class.placing, int(s.cluster.Outage.Agents)) {
 		return false

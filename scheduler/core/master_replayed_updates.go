@@ -74,7 +74,7 @@ func (s *state) awaitListSince(t *task, since int64) bool {
 }
 
 // confirmBake is confirmRunning for the ready tasks of a deploy's first n instances.
-func (ro *rollouts) confirmBake(r *rollout, step steps.Step, until int64) (due int64) {
+func (ro *rollouts) confirmBake(r *jobRollout, step steps.Step, until int64) (due int64) {
 	for number := range r.instancesOf(step) {
 		switch t := r.job.slot(number).ready(r.deploy.class.version()); {
 		case t == nil:

@@ -161,7 +161,7 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 	full := func(r api.Refusal) bool {
 		return slices.Contains([]string{"cpus", "memory", "disk", "free-gpus", "ports", "fixed-port", "apart"}, r.Filter)
 	}
-	if wait := cl.preemptionWait.reasonAt(o.now); wait != "" {
+	if wait := cl.preemptionWait.at(o.now).Describe(); wait != "" {
 		reason.Summary += "; the " + wait
 	} else if cl.preempts() && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
 		o.placer.MayPreempt(placing, o.priority(cl.job, int32(cl.spec.Priority))) {
@@ -283,7 +283,7 @@ func (o *offers) checkDue(at int64) bool {
 // offers for them.
 func (o *offers) countDeploying(j *job) {
 	r := j.rollout
-	soon := r != nil && !j.rec.Paused && !j.rec.Removing && !j.gone && !r.rec.Paused && !r.rec.PulseMissed &&
+	soon := r != nil && !j.rec.Paused && !j.rec.Removing && !j.gone && !r.rec.IsPaused() && !r.rec.PulseMissed &&
 		(r.rec.Phase == phaseMoving || r.rec.Phase == phaseRollingBack)
 	if soon == j.deploying {
 		return

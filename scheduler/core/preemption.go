@@ -266,7 +266,7 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 
 // preemptionWait is why a job's task has last been kept from preempting. Each attempt to preempt renews it.
 type preemptionWait struct {
-	reason  string
+	wait    *record.Wait
 	until   int64 // Unix ms
 	isFault bool  // of the spec, and no outage
 }
@@ -276,7 +276,7 @@ func (pr *preemption) couldStartOn(t *task, agent string) bool {
 	verdict := pr.runPreflights(pr.needsOf(t.class, pr.copiesOn(agent, t.class, nil)), t.class)
 	if verdict.Problem != "" {
 		t.class.preemptionWait = preemptionWait{
-			reason:  "task preempts nothing, since it could not start: " + verdict.Problem,
+			wait:    &record.Wait{Kind: waitPreemption, Detail: verdict.Problem},
 			until:   pr.now + 2*preflight.Interval,
 			isFault: verdict.IsFault,
 		}
@@ -284,21 +284,21 @@ func (pr *preemption) couldStartOn(t *task, agent string) bool {
 	return verdict.Works
 }
 
-// reasonAt returns the reason, or "" once it has expired.
-func (w preemptionWait) reasonAt(now int64) string {
+// at returns the wait, or nil once it has expired.
+func (w preemptionWait) at(now int64) *record.Wait {
 	if now >= w.until {
-		return ""
+		return nil
 	}
-	return w.reason
+	return w.wait
 }
 
-// describePreemptionWait returns which outage keeps a job's tasks from preempting, or "".
-func (s *state) describePreemptionWait(j *job) string {
+// findPreemptionWait returns which outage keeps a job's tasks from preempting, or nil.
+func (s *state) findPreemptionWait(j *job) *record.Wait {
 	for _, d := range j.deploys {
-		if reason := d.class.preemptionWait.reasonAt(s.now); reason != "" && !d.class.preemptionWait.isFault {
+		if wait := d.class.preemptionWait.at(s.now); wait != nil && !d.class.preemptionWait.isFault {
 			s.touchAt(j, d.class.preemptionWait.until)
-			return reason
+			return wait
 		}
 	}
-	return ""
+	return nil
 }

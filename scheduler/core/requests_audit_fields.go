@@ -65,7 +65,7 @@ func (rq *requests) jobFields(key string) []auditField {
 	}
 	if r := j.rollout; r != nil {
 		fields = append(fields, auditField{"in_progress", int64(r.rec.Deploy)},
-			auditField{"deploy_paused", r.rec.Paused}, auditField{"step", int64(r.rec.Step) + 1},
+			auditField{"deploy_paused", r.rec.IsPaused()}, auditField{"step", int64(r.rec.Step) + 1},
 			auditField{"promoted", r.rec.Promoted}, auditField{"promoted_fully", r.rec.PromotedFully},
 			auditField{"returning", r.rec.Phase == phaseRollingBack}, auditField{"pulse_missed", r.rec.PulseMissed})
 	}

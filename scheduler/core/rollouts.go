@@ -4,18 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // beginRollout starts to move a job's instances to a deploy.
 func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
-	rec.Job, rec.Deploy, rec.Phase = j.rec.Key, d.rec.Number, phaseMoving
-	if d.rec.AwaitsBefore() {
-		rec.Phase = phaseBefore
-	}
-	rec.StepAt, rec.ProgressAt, rec.PulseAt = ro.now, ro.now, ro.now
+	rollout.Begin(rec, d.rec, ro.now)
 	rec.StopsFirst = j.inheritsStopFirst(d)
 	r := newRollout(j, d, rec)
 	j.rollout = r
@@ -45,7 +41,7 @@ func (j *job) inheritsStopFirst(d *deploy) bool {
 
 // endRollout deletes a rollout: the deploy no longer moves anything. A blue-green set without traffic stops, with a
 // reason.
-func (ro *rollouts) endRollout(r *rollout, reason string) {
+func (ro *rollouts) endRollout(r *jobRollout, reason string) {
 	j := r.job
 	if j.hasWithheldSet() {
 		ro.services.dropWithheldSet(j, reason)
@@ -60,37 +56,6 @@ func (ro *rollouts) endRollout(r *rollout, reason string) {
 	rec.Withheld, rec.ServingOnly = 0, 0
 	ro.endSwitch(j)
 	ro.offers.countDeploying(j)
-}
-
-// setPhase changes the phase of a rollout.
-func (ro *rollouts) setPhase(r *rollout, phase record.RolloutPhase) {
-	if r.rec.Phase != phase {
-		ro.editRollout(r).Phase = phase
-		ro.offers.countDeploying(r.job)
-	}
-}
-
-// checkHeld returns the reason why a deploy is held (it is paused, or its pulse is missing), or "" if it may continue.
-// It records a pulse that has just expired.
-func (ro *rollouts) checkHeld(r *rollout) string {
-	if r.rec.Paused {
-		return steps.PausedText(r.rec)
-	}
-	until := r.policy.PulseUntil(r.rec, ro.since())
-	switch {
-	case r.policy.Held(r.rec, false) == api.HeldByPulse:
-		return "its pulse is missing"
-	case until == 0:
-		return ""
-	case ro.now < until:
-		ro.touchAt(r.job, until)
-		return ""
-	}
-	ro.editRollout(r).PulseMissed = true
-	ro.offers.countDeploying(r.job)
-	reason := fmt.Sprintf("no pulse for %s", r.policy.Pulse)
-	ro.emitDeploy(r.job, r.deploy, "deploy.held", reason)
-	return reason
 }
 
 // setDeployState changes the state of a deploy. deployTransitions lists the changes that
@@ -113,9 +78,6 @@ func (ro *rollouts) setDeployState(j *job, d *deploy, state record.DeployState, 
 // endDeploy ends a deploy and its rollout.
 func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reason string) {
 	if r := j.rollout; r != nil && r.deploy == d {
-		if r.awaitsSwitchBack() {
-			ro.abandonSwitchBack(r)
-		}
 		ro.cancelBefore(r, reason)
 		stopReason := abandonedReason(d, state)
 		if j.rec.Paused || j.rec.Removing {
@@ -131,7 +93,7 @@ func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reaso
 }
 
 // describeProgress summarizes the progress of a deploy for users.
-func (ro *rollouts) describeProgress(r *rollout) string {
+func (ro *rollouts) describeProgress(r *jobRollout) string {
 	if r.rec.AwaitsResume {
 		return steps.AwaitsResume
 	}
@@ -148,7 +110,7 @@ func (ro *rollouts) describeProgress(r *rollout) string {
 		}
 	}
 	text := fmt.Sprintf("%d of %d instances moved", n, r.job.rec.Instances)
-	if r.rec.Paused {
+	if r.rec.IsPaused() {
 		text += "; it is " + steps.PausedText(r.rec)
 	}
 	return text

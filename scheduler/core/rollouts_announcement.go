@@ -1,21 +1,15 @@
 package core
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // New tasks become ready only once they are announced. A change in place has no such tasks, and those of a blue-green
 // deploy are announced together, so these deploys wait for the announcement itself.
-
-// serverSetWait completes "Its".
-const serverSetWait = "ServerSet has yet to be written: check that ZooKeeper is available, and that Perigee may " +
-	"write there"
 
 func (s *state) isAnnounced(spec *api.Spec) bool { return spec.IsAnnounced(s.cfg.AnnouncesAll) }
 
@@ -42,8 +36,8 @@ func routeInServerSet(spec *api.Spec) any {
 	return [2]string{spec.Announce.ServerSet, spec.Announce.Port}
 }
 
-// triesOtherServerSet reports whether undoing a rollout would change where its instances are announced.
-func (r *rollout) triesOtherServerSet() bool {
+// triesOtherServerSet reports whether a rollout changes where its instances are announced.
+func (r *jobRollout) triesOtherServerSet() bool {
 	hasWayBack := r.rec.Phase != phaseRollingBack && r.fallback() != nil
 	return hasWayBack && routeInServerSet(r.deploy.class.spec) != routeInServerSet(r.fallback().class.spec)
 }
@@ -71,7 +65,6 @@ func (ro *rollouts) handleAnnouncedDeploys(deploys map[string]uint32) {
 		switch r := j.rollout; {
 		case isSwitching && r.rec.Phase == phaseRollingBack:
 			ro.endSwitch(j)
-			ro.restartDeadline(r)
 		case isSwitching && !r.rec.Announced, r.rec.Deploy == deploys[key] && ro.awaitsAnnouncement(j, r.rec):
 			ro.editRollout(r).Announced = true
 		default:
@@ -79,16 +72,6 @@ func (ro *rollouts) handleAnnouncedDeploys(deploys map[string]uint32) {
 		}
 		ro.touch(j)
 	}
-}
-
-// checkAnnouncement fails a deploy that waits for its announcement, once it is out of time.
-func (ro *rollouts) checkAnnouncement(r *rollout, step steps.Step) {
-	if !ro.mesos.subscribed || ro.awaitDeadline(r, step) {
-		r.job.stopWait = serverSetWait
-		return
-	}
-	ro.failDeploy(r, fmt.Sprintf("the instances were not announced within %s", r.policy.Deadline),
-		diagnoseServerSet(r.job))
 }
 
 // diagnoseAnnouncement returns zero unless a task, which may be nil, only lacks its place in the ServerSet.

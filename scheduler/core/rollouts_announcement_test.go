@@ -100,12 +100,12 @@ func TestAnnouncement_LetsADeployGoOnOnceItIsWritten(t *testing.T) {
 			c.unwritable = "/new"
 			c.submit(c.service(frontend, cpus, bothSets, announcedAt("/new")))
 			c.announce(30)
-			require.Contains(t, c.jobRecord(frontend).StopWait, "ServerSet has yet to be written")
+			require.Contains(t, c.jobRecord(frontend).Wait.Describe(), "ServerSet has yet to be written")
 
 			c.unwritable = ""
 			c.announce(2)
 			require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
-			require.Empty(t, c.jobRecord(frontend).StopWait)
+			require.Empty(t, c.jobRecord(frontend).Wait.Describe())
 		})
 	}
 }
@@ -168,11 +168,27 @@ func TestAnnouncement_IsCheckedBeforeATaskStopsFirst(t *testing.T) {
 	c.submit(c.service(frontend, 2, stopFirst, announcedAt("/old")))
 	c.announce(30)
 	require.True(t, c.isUntouched(old))
-	require.Contains(t, c.jobRecord(frontend).DependencyWait, "ZooKeeper is unavailable")
+	require.Contains(t, c.jobRecord(frontend).Dependency.Describe(), "ZooKeeper is unavailable")
 
 	systems.result.Failures = nil
 	c.announce(30)
 	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+}
+
+func TestSwitchBack_SharedTrafficWaitsForTheServerSet(t *testing.T) {
+	const three = `"instances":3,"availability":{"min":3}`
+	c := newAnnouncedCluster(t, bothSets, three)
+	c.submit(c.service(frontend, 2, bothSets, three, announcedAt("/old")))
+	c.announce(30)
+	listed := c.ready(frontend)
+	c.unwritable = "/old"
+	c.submit(KillTask{Task: c.core.jobByKey[frontend].slot(0).onVersion(1).rec.Id})
+	c.submit(RollBack{Job: frontend})
+	c.announce(200)
+	require.True(t, c.isUntouched(listed))
+	c.unwritable = ""
+	c.announce(30)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
 }
 
 func TestSwitchBack_IsNotReplacedWhileTheServerSetListsTheNewSet(t *testing.T) {

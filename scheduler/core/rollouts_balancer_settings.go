@@ -2,11 +2,9 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -43,30 +41,27 @@ func (ro *rollouts) countRejectedSettings(j *job) {
 	}
 }
 
-// checkBalancerSettings fails a deploy that waits for its balancer settings, once it is out of retries or time.
-func (ro *rollouts) checkBalancerSettings(r *rollout, step steps.Step) {
-	j := r.job
-	var sent *record.Upstreams // nil before the first request
-	if j.upstreams != nil {
-		sent = j.upstreams.rec
+// countRejections returns how often the load balancer has failed the deploy's settings. StepFailures also counts failed
+// tasks, and Upstreams.failures also the requests of earlier deploys.
+func (r *jobRollout) countRejections() int {
+	return int(min(r.rec.StepFailures, r.job.sentUpstreams().GetFailures()))
+}
+
+// sentUpstreams returns nil before the first request.
+func (j *job) sentUpstreams() *record.Upstreams {
+	if j.upstreams == nil {
+		return nil
 	}
-	// StepFailures also counts failed tasks, and Failures also the requests of earlier deploys.
-	rejections := int(min(r.rec.StepFailures, sent.GetFailures()))
-	const problem = "the load balancer did not confirm the new settings"
-	var cause string
-	switch {
-	case rejections > *r.policy.Retries:
-		cause = fmt.Sprintf("%s, and failed %s (%s)", problem, times(rejections), formatTolerated(*r.policy.Retries))
-	case !ro.mesos.subscribed || ro.awaitDeadline(r, step):
-		j.stopWait = "load balancer has yet to confirm the new settings"
-		return
-	default:
-		cause = fmt.Sprintf("%s within %s", problem, r.policy.Deadline)
-	}
-	response := cmp.Or(sent.Rejection(), "it did not respond")
-	ro.failDeploy(r, cause+": "+response, api.Diagnosis{
+	return j.upstreams.rec
+}
+
+// explainSettings words the failure of a deploy that has waited for its balancer settings. limit is the one that it has
+// exceeded.
+func (r *jobRollout) explainSettings(limit string) (string, api.Diagnosis) {
+	response := cmp.Or(r.job.sentUpstreams().Rejection(), "it did not respond")
+	return "the load balancer did not confirm the new settings" + limit + ": " + response, api.Diagnosis{
 		Cause:    diagnose.Detailed("The load balancer did not confirm the new settings", response),
 		NextStep: "Check the load balancer, and the job's `balancer` settings.",
-		Command:  "perigee explain " + j.rec.Key,
-	})
+		Command:  "perigee explain " + r.job.rec.Key,
+	}
 }

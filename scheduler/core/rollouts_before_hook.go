@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -21,7 +22,7 @@ import (
 const halfDone = "was interrupted and may be half done"
 
 // beforeRollout returns the rollout that waits for update.before, or nil. j may be nil.
-func (j *job) beforeRollout() *rollout {
+func (j *job) beforeRollout() *jobRollout {
 	if j != nil && j.rollout != nil && j.rollout.rec.IsBefore() {
 		return j.rollout
 	}
@@ -37,7 +38,7 @@ func (j *job) requested() *deploy {
 }
 
 // awaitingRollout returns the rollout whose update.before r is, or nil.
-func (r *run) awaitingRollout() *rollout {
+func (r *run) awaitingRollout() *jobRollout {
 	if ro := r.job.workflow.beforeRollout(); ro != nil && ro.deploy.rec.Before.GetRun() == r.rec.Id {
 		return ro
 	}
@@ -54,7 +55,7 @@ func (j *job) beforeSurge() placement.Charge {
 }
 
 // instancesAfter returns how many instances the service will have after update.before, at most.
-func (r *rollout) instancesAfter() int {
+func (r *jobRollout) instancesAfter() int {
 	if n := r.rec.InstancesAfter; n != nil {
 		if r.job.keepsTimedScaleIn(r.rec) {
 			return int(max(*n, r.job.rec.Instances))
@@ -77,7 +78,7 @@ func (s *state) beforeJobOf(j *job) *job {
 }
 
 // beforeRunOf returns the unfinished run that a rollout waits for, or nil.
-func (s *state) beforeRunOf(r *rollout) *run {
+func (s *state) beforeRunOf(r *jobRollout) *run {
 	if taskJob := s.beforeJobOf(r.job); taskJob != nil {
 		s.charge(taskJob.runs.n / visitsPerUnit)
 		for run := taskJob.runs.first; run != nil; run = run.next {
@@ -90,7 +91,7 @@ func (s *state) beforeRunOf(r *rollout) *run {
 }
 
 // interruptionNote returns a suffix for the reason why a rollout is about to end, if that stops its update.before.
-func (s *state) interruptionNote(r *rollout) string {
+func (s *state) interruptionNote(r *jobRollout) string {
 	if !r.rec.IsBefore() {
 		return ""
 	}
@@ -141,23 +142,26 @@ func (ds *deploys) advanceBefore(j *job) {
 	if r == nil {
 		return
 	}
-	switch before := r.deploy.rec.Before; {
-	case before.State == runFailed:
-		ds.rollouts.failBefore(r, "update.before failed: "+before.Reason)
-	case before.State == runCancelled:
-		ds.rollouts.failBefore(r, "update.before did not finish: "+before.Reason)
-	case j.rec.Paused && !r.rec.Resumed, ds.rollouts.checkHeld(r) != "":
-	case before.State == runWaiting:
-		ds.startBefore(r)
-	case before.State == runSucceeded:
-		ds.finishBefore(r)
-	default:
-		ds.rollouts.checkBeforeDeadline(r)
+	d, clock := ds.rollouts.describeBefore(r)
+	for _, action := range ds.rollouts.decide(r, d, clock) {
+		if r.gone {
+			return
+		}
+		switch a := action.(type) {
+		case rollout.StartHook:
+			ds.startBefore(r)
+		case rollout.BeginSteps:
+			ds.finishBefore(r)
+		case rollout.Fail:
+			ds.rollouts.failBefore(r, ds.rollouts.describeHookFailure(r, d, a.Cause))
+		default:
+			ds.rollouts.perform(r, d, action)
+		}
 	}
 }
 
 // startBefore creates the run. The task job's max_running keeps it from overlapping with an earlier one.
-func (ds *deploys) startBefore(r *rollout) {
+func (ds *deploys) startBefore(r *jobRollout) {
 	j, d := r.job, r.deploy
 	own := ds.taskJobDeploy(j, api.BeforeTask, d.rec.TaskDeploys[api.BeforeTask])
 	if err := ds.runs.checkShare(own.class.job, 1, 0); err != nil {
@@ -173,7 +177,7 @@ func (ds *deploys) startBefore(r *rollout) {
 }
 
 // finishBefore makes the deploy the job's target, and begins to move instances.
-func (ds *deploys) finishBefore(r *rollout) {
+func (ds *deploys) finishBefore(r *jobRollout) {
 	j, d := r.job, r.deploy
 	request := admit.Request{Action: admit.BeginRollout}
 	if !d.class.spec.PerAgent {
@@ -190,40 +194,49 @@ func (ds *deploys) finishBefore(r *rollout) {
 	ds.makeTarget(j, d, rec)
 }
 
-// checkBeforeDeadline fails a deploy whose run gets no agent, except in a mass outage. The executor enforces the
-// run's own timeout.
-func (ro *rollouts) checkBeforeDeadline(r *rollout) {
-	run := ro.beforeRunOf(r)
-	if run == nil || !ro.mesos.subscribed {
-		return // checked again on subscription
+// describeBefore describes a deploy that waits for update.before. The deadline is for finding an agent: the executor
+// enforces the run's own timeout.
+func (ro *rollouts) describeBefore(r *jobRollout) (*description, rollout.Clock) {
+	d, run := r.newDescription(), ro.beforeRunOf(r)
+	d.Hook.State = r.deploy.rec.Before.State
+	if run == nil {
+		return d, rollout.Clock{Now: ro.now, ObservedSince: ro.since()}
 	}
-	awaitsEndOfOutage := ro.cluster.Outage != nil && run.task != nil && !run.task.launched()
-	ro.setAwaitsAgent(r, awaitsEndOfOutage)
-	if awaitsEndOfOutage {
-		return
+	cl := run.class()
+	if ro.cluster.Outage != nil && run.task != nil && !run.task.launched() {
+		d.Fault, d.FitsNowhere = rollout.Outage, ro.fitsNoAgent(r.job, cl)
 	}
-	limit, verb := r.policy.Deadline.Millis(), "start"
+	d.Hook.Allowance = run.rec.CopyPause.GetTotal()
 	if run.rec.StartedAt != 0 {
-		cl, retries := run.class(), int64(run.rec.Retries)
-		attempt := limit + cl.spec.Timeout.Millis() + shutdownGrace(cl.spec)
-		limit, verb = attempt+retries*(cl.restart.Max.Millis()+attempt), "end"
+		running := cl.spec.Timeout.Millis() + shutdownGrace(cl.spec)
+		retry := cl.restart.Max.Millis() + r.policy.Deadline.Millis() + running
+		d.Hook.Allowance += running + int64(run.rec.Retries)*retry
 	}
-	limit += run.rec.CopyPause.GetTotal()
-	if due := ro.awaitsProgressSince(run.job, r.rec.ProgressAt) + limit; due > ro.now {
-		ro.touchAt(r.job, due)
-		return
+	return d, ro.clockFor(run.job, r.savedAt())
+}
+
+func (ro *rollouts) describeHookFailure(r *jobRollout, d *description, cause rollout.Cause) string {
+	switch before := r.deploy.rec.Before; {
+	case cause == rollout.HookFailed && before.State == runFailed:
+		return "update.before failed: " + before.Reason
+	case cause == rollout.HookFailed:
+		return "update.before did not finish: " + before.Reason
 	}
-	t := run.task
-	detail := t.rec.Message
-	if t.Queued() {
-		detail = ro.offers.explainTask(t)
+	run, verb := ro.beforeRunOf(r), "start"
+	if run.rec.StartedAt != 0 {
+		verb = "end"
 	}
-	ro.failBefore(r, fmt.Sprintf("update.before did not %s within %s: its task is %s",
-		verb, formatMillis(limit), steps.DescribeTask(run.job.rec, t.rec, detail)))
+	detail := run.task.rec.Message
+	if run.task.Queued() {
+		detail = ro.offers.explainTask(run.task)
+	}
+	limit := formatMillis(r.policy.Deadline.Millis() + d.Hook.Allowance)
+	return fmt.Sprintf("update.before did not %s within %s: its task is %s",
+		verb, limit, steps.DescribeTask(run.job.rec, run.task.rec, detail))
 }
 
 // failBefore ends a deploy that has touched no instance, unless it has to roll back those of an earlier one.
-func (ro *rollouts) failBefore(r *rollout, cause string) {
+func (ro *rollouts) failBefore(r *jobRollout, cause string) {
 	j, back := r.job, r.fallback()
 	ro.recordFailure(r.deploy, cause, ro.diagnoseBefore(r, cause))
 	cause += ro.interruptionNote(r)
@@ -234,7 +247,8 @@ func (ro *rollouts) failBefore(r *rollout, cause string) {
 	// Nothing else would end a canary or a rollback that this deploy has superseded.
 	leavesCanary := j.target().rec.State == deploySuperseded && j.target() != back
 	leavesRollback := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherVersions()
-	if r.rollsBackOnFailure() && (leavesCanary || leavesRollback) {
+	mayUndo := r.policy.OnFailure == api.FailureRollsBack && back != nil && !r.keepsData()
+	if mayUndo && (leavesCanary || leavesRollback) {
 		ro.beginRollback(r, deployFailed, cause)
 		return
 	}
@@ -253,7 +267,7 @@ func (j *job) followsSuperseded(d *deploy) bool {
 }
 
 // cancelBefore stops the run that a rollout waits for, if there is one.
-func (ro *rollouts) cancelBefore(r *rollout, reason string) {
+func (ro *rollouts) cancelBefore(r *jobRollout, reason string) {
 	if !r.rec.IsBefore() || r.deploy.rec.Before.State.Terminal() {
 		return
 	}

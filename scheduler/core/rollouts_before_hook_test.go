@@ -245,13 +245,15 @@ func TestBefore_OutlastsAMassOutage(t *testing.T) {
 	require.Equal(t, []uint32{2, 2, 2, 2, 2, 2}, c.servedDeploys(frontend))
 }
 
-func TestBefore_GetsAFullDeadlineAfterAMassOutage(t *testing.T) {
+func TestBefore_WaitsForAMassOutageOnlyIfALostAgentCouldRunIt(t *testing.T) {
+	const before = `"update":{"before":{"command":"migrate"}}`
 	c, _ := newPartitioned(t, allRacks, onEachHost)
-	c.must(c.service(frontend, 2, fitsNoAgent, `"update":{"before":{"command":"migrate"}}`))
+	c.must(c.service(frontend, 2, before))
 	c.pass(15 * minute)
-	c.partitionRacks(false, allRacks...)
-	c.pass(9 * minute)
 	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
-	c.pass(3 * minute)
+
+	c, _ = newPartitioned(t, allRacks[1:], onEachHost)
+	c.must(c.service(frontend, 2, fitsNoAgent, before))
+	c.pass(11 * minute)
 	require.Contains(t, c.latestOf(frontend).Reason, "update.before did not start within 10m")
 }

@@ -55,62 +55,56 @@ func (c *storageCluster) deployChecked(deploy uint32, instances int, update stri
 	c.reportReady(deploy, true)
 }
 
-// withUnreadyOldSet returns a cluster in which a rollback from three instances to two waits for the old set.
+// withUnreadyOldSet returns a cluster in which a rollback of three instances finds none of the old set ready.
 func withUnreadyOldSet(t *testing.T) *storageCluster {
 	c := parallelCluster(t, 1)
-	c.deployChecked(1, 2, blueGreen)
+	c.deployChecked(1, 3, blueGreen)
 	c.deployChecked(2, 3, blueGreen)
 	c.reportReady(1, false)
 	c.must(RollBack{Job: frontend})
 	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
-	require.Contains(t, c.jobRecord(frontend).StopWait, "instance 0 is running, but its readiness check fails")
 	return c
 }
 
-func TestBlueGreen_RollbackWaitsForTheOldSet(t *testing.T) {
+func TestBlueGreen_RollbackSharesTheTrafficUntilTheOldSetIsReady(t *testing.T) {
 	c := withUnreadyOldSet(t)
 	c.failOver()
 	c.run(5)
-	c.crash(c.core.jobByKey[frontend].slot(0).onVersion(2).rec)
-	c.reportReady(2, true)
-	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+	c.reportReady(1, true, 1)
+	require.Equal(t, []uint32{2, 1, 2}, c.endpoints())
 	c.reportReady(1, true)
-	require.Equal(t, []uint32{1, 1}, c.endpoints())
-	require.Equal(t, deployRolledBack, c.core.jobByKey[frontend].latest().rec.State)
+	require.Equal(t, []uint32{1, 1, 1}, c.endpoints())
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
 }
 
-func TestBlueGreen_RollbackFailsIfTheOldSetStaysUnready(t *testing.T) {
+func TestBlueGreen_RollbackLetsBothSetsRecover(t *testing.T) {
+	const fields = blueGreen + `,"availability":{"min":3}`
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 4, fields)
+	c.deployChecked(2, 4, fields)
+	c.reportReady(1, false, 1, 2, 3)
+	c.reportReady(2, false, 1, 2, 3)
+	c.submit(RollBack{Job: frontend})
+	c.reportReady(2, true, 1, 2, 3)
+	require.Equal(t, []uint32{1, 2, 2, 2}, c.endpoints())
+}
+
+func TestBlueGreen_RollbackStopsIfTheOldSetStaysUnready(t *testing.T) {
 	c := withUnreadyOldSet(t)
-	c.run(60)
-	d := c.core.jobByKey[frontend].latest().rec
-	require.Equal(t, deployFailed, d.State)
-	require.Contains(t, d.Reason, "deploy 2 keeps serving")
+	c.run(65)
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	require.Contains(t, c.latestOf(frontend).Reason, "instances 0 to 2 run deploy 2")
 	c.crash(c.ready(frontend)[0])
 	c.reportReady(2, true)
 	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
 	c.must(RollBack{Job: frontend})
-	require.EqualValues(t, 1, c.core.jobByKey[frontend].latest().rec.Of, "it can be tried again")
+	require.EqualValues(t, 1, c.latestOf(frontend).Of, "it can be tried again")
 }
 
 func TestBlueGreen_AWaitingRollbackIsSuperseded(t *testing.T) {
 	c := withUnreadyOldSet(t)
 	c.deployChecked(3, 3, blueGreen)
 	require.Equal(t, []uint32{3, 3, 3}, c.endpoints())
-}
-
-func TestBlueGreen_AWaitingRollbackEndsWithAPause(t *testing.T) {
-	c := withUnreadyOldSet(t)
-	c.must(PauseJob{Job: frontend})
-	j := c.jobRecord(frontend)
-	require.Equal(t, []uint32{1, 2}, []uint32{j.Deploy, j.Instances})
-}
-
-func TestBlueGreen_RollbackDoesNotWaitIfNeitherSetServes(t *testing.T) {
-	c := withUnreadyOldSet(t)
-	c.reportReady(2, false)
-	require.Equal(t, deployRollingBack, c.core.jobByKey[frontend].latest().rec.State, "the outage may be brief")
-	c.run(16)
-	require.Equal(t, deployRolledBack, c.core.jobByKey[frontend].latest().rec.State)
 }
 
 func TestBlueGreen_RollbackRestartsTheOldSet(t *testing.T) {
@@ -141,19 +135,11 @@ func TestStopFirst_NamesTheInstanceThatIsNotReady(t *testing.T) {
 	c.reportReady(1, false, 2)
 	c.must(c.put("service", frontend, 2, readyCheck, update))
 	c.reportReady(2, false, 2)
-	c.run(45)
+	c.run(65)
 	require.Contains(t, c.core.jobByKey[frontend].latest().rec.Reason, cause)
 	c.reportReady(1, false, 2)
 	c.run(70)
-	require.Regexp(t, "made no progress.*"+cause, c.core.jobByKey[frontend].latest().rec.Reason)
-}
-
-func TestBlueGreen_BriefOutageDoesNotSwitchToAPartialSet(t *testing.T) {
-	c := withUnreadyOldSet(t)
-	c.reportReady(1, true, 0)
-	c.reportReady(2, false)
-	c.reportReady(2, true)
-	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+	require.Regexp(t, "has stopped.*"+cause, c.core.jobByKey[frontend].latest().rec.Reason)
 }
 
 func TestBlueGreen_KeptSetYieldsToEachAddedInstance(t *testing.T) {

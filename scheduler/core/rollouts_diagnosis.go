@@ -49,16 +49,16 @@ func (ro *rollouts) setConsequence(d *deploy, consequence string) {
 }
 
 // diagnoseOutOfRetries returns why a deploy has given up on instances. Others may have failed too, and recovered.
-func (r *rollout) diagnoseOutOfRetries() api.Diagnosis {
+func (r *jobRollout) diagnoseOutOfRetries() api.Diagnosis {
 	hasRetries := func(number uint32) bool { return !r.isOutOfRetries(number) || r.rec.Skipped[number] }
 	return r.diagnoseFailures(slices.DeleteFunc(r.failedInstances(), hasRetries))
 }
 
 // failedInstances returns the instances with a task that has failed in the deploy, in order.
-func (r *rollout) failedInstances() []uint32 { return slices.Sorted(maps.Keys(r.rec.Failures)) }
+func (r *jobRollout) failedInstances() []uint32 { return slices.Sorted(maps.Keys(r.rec.Failures)) }
 
 // diagnoseFailures returns why tasks of instances have failed.
-func (r *rollout) diagnoseFailures(numbers []uint32) api.Diagnosis {
+func (r *jobRollout) diagnoseFailures(numbers []uint32) api.Diagnosis {
 	var all []api.Diagnosis
 	for _, number := range numbers[:min(len(numbers), diagnose.MaxEvidence)] {
 		if _, exists := r.job.rec.PositionOf(number); exists {
@@ -69,8 +69,8 @@ func (r *rollout) diagnoseFailures(numbers []uint32) api.Diagnosis {
 }
 
 // diagnoseFailure returns the root cause of lastFailure.
-func (r *rollout) diagnoseFailure(number uint32) api.Diagnosis {
-	s, version := r.job.slot(number), r.deploy.class.version()
+func (r *jobRollout) diagnoseFailure(number uint32) api.Diagnosis {
+	s, version := r.job.slot(number), r.goal().version()
 	if problem := r.rec.SidecarFailures[number]; problem != "" {
 		return cmp.Or(diagnose.OfSidecars(recordOf(s.onVersion(version))), diagnose.Unexplained(r.job.rec.Key, problem))
 	}
@@ -78,7 +78,7 @@ func (r *rollout) diagnoseFailure(number uint32) api.Diagnosis {
 }
 
 // diagnoseBalancer returns zero unless an instance only lacks its place in the load balancer.
-func (r *rollout) diagnoseBalancer(number uint32) api.Diagnosis {
+func (r *jobRollout) diagnoseBalancer(number uint32) api.Diagnosis {
 	if !r.isUnregistered(number) {
 		return api.Diagnosis{}
 	}
@@ -90,10 +90,10 @@ func (r *rollout) diagnoseBalancer(number uint32) api.Diagnosis {
 }
 
 // diagnoseStep returns why instances of a deploy step are not ready.
-func (ro *rollouts) diagnoseStep(r *rollout, step steps.Step) api.Diagnosis {
+func (ro *rollouts) diagnoseStep(r *jobRollout, step steps.Step) api.Diagnosis {
 	var all []api.Diagnosis
 	var unpinned *api.Diagnosis // all such tasks have the same one, which takes a scan of the agents
-	version := r.deploy.class.version()
+	version := r.goal().version()
 	for number := range r.instancesOf(step) {
 		s := r.job.slot(number)
 		live, ended := s.onVersion(version), s.lastOn(version)
@@ -118,7 +118,7 @@ func (ro *rollouts) diagnoseStep(r *rollout, step steps.Step) api.Diagnosis {
 			i.Pending = *unpinned
 		}
 		root := cmp.Or(r.diagnoseBalancer(number), ro.diagnoseAnnouncement(live), i.Diagnose(ro.now))
-		if r.job.awaitsRoom {
+		if r.job.wait.GetKind() == waitRoom {
 			root.NextStep = "The only instance keeps serving, and there is no capacity for a second task. Free " +
 				"some, or set `update.max_unavailable` to 1 to accept an outage."
 		}
@@ -128,7 +128,7 @@ func (ro *rollouts) diagnoseStep(r *rollout, step steps.Step) api.Diagnosis {
 }
 
 // diagnoseBefore returns why update.before has failed, or has not ended.
-func (ro *rollouts) diagnoseBefore(r *rollout, reason string) api.Diagnosis {
+func (ro *rollouts) diagnoseBefore(r *jobRollout, reason string) api.Diagnosis {
 	var root api.Diagnosis
 	if before := r.deploy.rec.Before; before.State == runFailed {
 		root = diagnose.OfEnded(recordOf(ro.taskByID[before.Task]))
@@ -143,7 +143,7 @@ func (ro *rollouts) diagnoseBefore(r *rollout, reason string) api.Diagnosis {
 }
 
 // diagnoseGate returns the diagnosis of a deploy that its gate has failed.
-func (r *rollout) diagnoseGate(statement, response string) api.Diagnosis {
+func (r *jobRollout) diagnoseGate(statement, response string) api.Diagnosis {
 	d := diagnose.OfDeployReason(r.deploy.rec, statement+": "+response)
 	d.NextStep = "Find out from the gate's service what is wrong with the new version."
 	return d

@@ -1,19 +1,33 @@
 package core
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
 
-// countFailure counts a task on the new spec that failed by its own fault.
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// maxSidecarFailure limits an entry of Rollout.sidecar_failures, in bytes.
+const maxSidecarFailure = 512
+
+// countFailure counts a task that has failed by its own fault, if it is of the version that a rollout moves to.
 func (ro *rollouts) countFailure(t *task) {
+	r := t.job.inProgress()
 	hasExited := t.rec.State == taskFailed || t.rec.State == taskFinished
-	if hasExited && !t.rec.Infrastructure && t.countsForDeploy() {
-		ro.addFailure(t.job.rollout, t.rec.Instance)
+	if r == nil || !hasExited || t.rec.Infrastructure || t.stopping() {
+		return
+	}
+	if t.class.version() == r.goal().version() && !r.isBlameless(t.rec.Instance) {
+		rollout.CountFailure(ro.editRollout(r), t.rec.Instance)
 	}
 }
 
 // countRejected counts a task on the new spec that its load balancer did not accept.
 func (ro *rollouts) countRejected(t *task) {
 	if t.countsForDeploy() {
-		ro.addFailure(t.job.rollout, t.rec.Instance)
+		rollout.CountFailure(ro.editRollout(t.job.rollout), t.rec.Instance)
 	}
 }
 
@@ -26,97 +40,81 @@ func (t *task) countsForDeploy() bool {
 	return t.run == nil && t.class.version() == r.deploy.class.version() && !t.stopping()
 }
 
-// Limits of Rollout.sidecar_failures: its entries, and the bytes of each.
-const (
-	maxSidecarFailures = 100
-	maxSidecarFailure  = 512
-)
-
-// exhaustRetries gives up on an instance whose sidecar keeps failing: its executor has done the retrying.
-func (s *state) exhaustRetries(r *rollout, instance uint32, problem string) {
-	if r.isOutOfRetries(instance) {
-		return
-	}
-	s.addFailure(r, instance)
-	if _, counted := r.rec.Failures[instance]; counted {
-		s.editRollout(r).Failures[instance] = uint32(*r.policy.Retries) + 1
-	}
-	rec := s.editRollout(r)
-	if rec.SidecarFailures == nil {
-		rec.SidecarFailures = map[uint32]string{}
-	}
-	if len(rec.SidecarFailures) < maxSidecarFailures {
-		rec.SidecarFailures[instance] = clip(problem, maxSidecarFailure)
+// exhaustRetries gives up on an instance whose sidecar keeps failing.
+func (s *state) exhaustRetries(r *jobRollout, instance uint32, problem string) {
+	if !r.isOutOfRetries(instance) {
+		rollout.CountSidecarFailure(s.editRollout(r), r.policy, instance, clip(problem, maxSidecarFailure))
 	}
 }
 
-func (s *state) addFailure(r *rollout, instance uint32) {
-	rec := s.editRollout(r)
-	if rec.Failures == nil {
-		rec.Failures = map[uint32]uint32{}
+// failDeploy applies a remedy to a rollout that has failed. root is zero if cause says all that is known.
+func (ro *rollouts) failDeploy(r *jobRollout, remedy rollout.Remedy, cause string, root api.Diagnosis) {
+	j, d := r.job, r.deploy
+	if !j.isRollingBack() { // otherwise the deploy has its own failure
+		ro.recordFailure(d, cause, root)
 	}
-	if _, counted := rec.Failures[instance]; counted || len(rec.Failures) < maxFailures {
-		rec.Failures[instance]++
+	if remedy == rollout.TakeOver {
+		ro.makeStable(r)
 	}
-	rec.StepFailures++
+	ro.endSwitch(j)
+	switch remedy {
+	case rollout.PauseJob:
+		ro.failAndPause(r, cause)
+	case rollout.PauseDeploy:
+		ro.rejectSecretsOf(j, d)
+		ro.pauseDeploy(r, pauseByFailure, record.FailurePausePrefix+cause)
+	case rollout.Undo:
+		ro.beginRollback(r, deployRolledBack, cause)
+	case rollout.Stop, rollout.TakeOver:
+		ro.stopDeploy(r, cause)
+	}
 }
 
-// enforceFailureLimits fails a deploy with more failures than it tolerates, and reports whether
-// it did.
-func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
-	if r.rec.StepFailures == 0 && len(r.rec.Failures) == 0 || r.rec.Paused {
-		return false
+// stopDeploy ends a rollout that has failed, and leaves each instance on its version.
+func (ro *rollouts) stopDeploy(r *jobRollout, cause string) {
+	j, d := r.job, r.deploy
+	switch {
+	case j.isRollingBack():
+		ro.recordConsequence(d, fmt.Sprintf(", and its rollback to deploy %d has stopped", r.rec.Back))
+		cause = fmt.Sprintf("%s; the rollback to deploy %d has stopped: %s", r.rec.Cause, r.rec.Back, cause)
+		cause += j.describeStopped()
+	case r.isRollback():
+		ro.recordConsequence(d, ", and is not undone, since it is a rollback")
+		cause += j.describeStopped()
+	case r.policy.OnFailure == api.FailureRollsBack && r.fallback() == nil:
+		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
+		cause += "; " + ro.noRollbackReason(d)
+	case r.policy.OnFailure == api.FailureRollsBack && r.keepsData():
+		why := r.describeKeptData()
+		ro.recordConsequence(d, ", and was not rolled back, "+why)
+		cause += "; " + j.describeMix(int(j.rec.Instances)) + "; not rolled back, " + why
+	default:
+		ro.recordConsequence(d, ", and was not rolled back")
+		cause = strings.TrimSuffix(cause+"; "+j.describeMix(int(j.rec.Instances)), "; ")
 	}
-	failed, example := r.countFailed(n)
-	if allowed := r.policy.Failures.AtMost(n); failed > allowed && example != nil {
-		reason := r.describeFailed(*example)
-		if allowed > 0 {
-			reason = fmt.Sprintf("%d instances failed (%s); %s", failed, formatTolerated(allowed), reason)
+	ro.endDeploy(j, d, deployFailed, cause)
+}
+
+// noRollbackReason describes the consequence of a job's first deploy ending without success.
+func (ro *rollouts) noRollbackReason(d *deploy) string {
+	if ro.groupDeploying(d) != nil { // the group says what becomes of the job
+		return "there is no earlier deploy to return to"
+	}
+	return "there is no earlier deploy to return to, so its instances stay as they are"
+}
+
+// failAndPause ends a failed deploy that had resumed its job, and pauses the job again.
+func (ro *rollouts) failAndPause(r *jobRollout, cause string) {
+	j, d := r.job, r.deploy
+	if prev := r.fallback(); prev != nil && !r.isRollback() {
+		ro.editJob(j).Deploy = prev.rec.Number
+		ro.restoreInstanceCount(r)
+		if !d.class.isStateful() { // an instance with volumes stays on the version that has opened them
+			ro.settleThrough(j, d.class.version())
 		}
-		ro.failDeploy(r, reason, r.diagnoseOutOfRetries())
-		return true
 	}
-	step := r.step(n)
-	checks := step.Checks
-	if checks != nil && checks.Healthy && len(r.rec.SidecarFailures) > 0 {
-		for instance := range r.instancesOf(step) {
-			if r.rec.SidecarFailures[instance] != "" && r.isOutOfRetries(instance) {
-				ro.failDeploy(r, step.Title()+": "+r.describeFailed(instance), r.diagnoseOutOfRetries())
-				return true
-			}
-		}
-	}
-	if checks == nil || checks.Failures == "" {
-		return false
-	}
-	if allowed := checks.Failures.AtMost(step.Target()); int(r.rec.StepFailures) > allowed {
-		ro.failDeploy(r, fmt.Sprintf("%s: new tasks failed %s during this step (%s)",
-			step.Title(), times(int(r.rec.StepFailures)), formatTolerated(allowed)),
-			r.diagnoseFailures(r.failedInstances()))
-		return true
-	}
-	return false
-}
-
-// describeFailed says why a deploy has given up on an instance.
-func (r *rollout) describeFailed(instance uint32) string {
-	if problem := r.rec.SidecarFailures[instance]; problem != "" {
-		return fmt.Sprintf("instance %d failed, because its %s", instance, problem)
-	}
-	return fmt.Sprintf("instance %d failed %s (%s): %s",
-		instance, times(int(r.rec.Failures[instance])), formatTolerated(*r.policy.Retries), lastFailure(r, instance))
-}
-
-func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("%d times", n)
-}
-
-func formatTolerated(n int) string {
-	if n == 0 {
-		return "none tolerated"
-	}
-	return fmt.Sprintf("%d tolerated", n)
+	ro.recordConsequence(d, ", and the job is paused again")
+	ro.endDeploy(j, d, deployFailed, cause+"; the job is paused again")
+	ro.suspend(j, fmt.Sprintf("deploy %d failed", d.rec.Number), 0)
+	ro.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: j.rec.PauseReason, Actor: "perigee"})
 }

@@ -44,30 +44,30 @@ func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 }
 
 // hasReplacedNothing reports whether a deploy that is being rolled back shares all tasks with the earlier one.
-func (r *rollout) hasReplacedNothing() bool {
+func (r *jobRollout) hasReplacedNothing() bool {
 	return r.deploy.class.version() == r.fallback().class.version() && !r.job.runsOtherVersions()
 }
 
 // leavesAlone reports whether the deploy is a change in place that neither adds nor resumes an instance.
-func (r *rollout) leavesAlone(number uint32) bool {
+func (r *jobRollout) leavesAlone(number uint32) bool {
 	position, _ := r.job.rec.PositionOf(number)
 	return r.deploy.rec.IsInPlace() && !r.rec.Resumed && !r.adds(position)
 }
 
 // isBlameless reports whether a change in place cannot have caused the failures of an instance: it has served before,
 // and its load balancer, whose settings change in place, has rejected nothing.
-func (r *rollout) isBlameless(number uint32) bool {
+func (r *jobRollout) isBlameless(number uint32) bool {
 	isRejected := r.job.upstreams != nil && r.job.upstreams.rec.Rejection() != ""
 	return r.leavesAlone(number) && r.job.slot(number).state().Served != reconcile.None && !isRejected
 }
 
 // excusesDamage reports whether a change in place does not wait for an instance that is not ready.
-func (ro *rollouts) excusesDamage(r *rollout, number uint32) bool {
+func (ro *rollouts) excusesDamage(r *jobRollout, number uint32) bool {
 	return r.leavesAlone(number) && ro.isDamaged(r.job, number)
 }
 
 // damageNote names the instances that a change in place has not waited for; "" if there are none.
-func (ro *rollouts) damageNote(r *rollout) string {
+func (ro *rollouts) damageNote(r *jobRollout) string {
 	if !r.deploy.rec.IsInPlace() {
 		return ""
 	}

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -45,7 +46,7 @@ func (ro *rollouts) pauseRollout(j *job) {
 }
 
 // endPausedRollback ends the rollback of a paused job, which has no running instances to roll back.
-func (ro *rollouts) endPausedRollback(r *rollout) {
+func (ro *rollouts) endPausedRollback(r *jobRollout) {
 	ro.settleThrough(r.job, r.deploy.class.version())
 	ro.endDeploy(r.job, r.deploy, r.rec.Outcome, r.rec.Cause+resumeHint(r.rec.Back))
 }
@@ -60,66 +61,25 @@ func (ro *rollouts) resumeRollout(j *job) {
 	if r == nil {
 		return
 	}
-	ro.resetDeadlines(r)
-	rec := ro.editRollout(r)
-	rec.MaxStable, rec.StableAt, rec.FirstStableAt, rec.GateAt = 0, 0, 0, 0
-	if rec.Phase != phaseRollingBack && !rec.IsBefore() {
-		rec.MaxStable = uint32(r.step(int(j.rec.Instances)).Before())
-		ro.setPhase(r, phaseMoving)
-	}
-	if rec.AwaitsResume {
-		rec.AwaitsResume = false
+	hasNotBegun := r.rec.AwaitsResume
+	rollout.ResumeJob(ro.editRollout(r), r.step(int(j.rec.Instances)), ro.now)
+	ro.offers.countDeploying(j)
+	if hasNotBegun {
 		ro.editDeploy(r.deploy).Reason = ""
 		ro.emitDeploy(j, r.deploy, "deploy.goes_on", "the job is resumed")
 	}
 }
 
-func (ro *rollouts) pauseDeploy(r *rollout, reason, failure string) {
-	rec := ro.editRollout(r)
-	rec.Paused, rec.PauseReason, rec.PausedAt = true, reason, ro.now
-	rec.PauseFailure, rec.FailedAt = failure, ro.now
+func (ro *rollouts) pauseDeploy(r *jobRollout, by record.RolloutPause, reason string) {
+	rollout.Hold(ro.editRollout(r), by, reason)
 	ro.offers.countDeploying(r.job)
 	ro.emitDeploy(r.job, r.deploy, "deploy.paused", reason)
 	ro.touch(r.job)
 }
 
-// resumeDeploy continues a paused deploy, and forgets earlier failures.
-func (ro *rollouts) resumeDeploy(r *rollout, by string) {
-	rec := ro.editRollout(r)
-	rec.Paused, rec.PauseReason, rec.PausedAt = false, "", 0
-	if r.hasRestartedInBake() {
-		rec.StableAt, rec.GateAt = 0, 0
-	}
-	rec.Failures, rec.StepFailures = nil, 0
-	rec.SidecarFailures = nil
-	rec.LostAgents = 0
-	ro.resetDeadlines(r)
+func (ro *rollouts) resumeDeploy(r *jobRollout, by string) {
+	rollout.Resume(ro.editRollout(r), r.step(int(r.job.rec.Instances)), ro.now)
 	ro.offers.countDeploying(r.job)
 	ro.emitDeploy(r.job, r.deploy, "deploy.resumed", by)
 	ro.touch(r.job)
-}
-
-// hasRestartedInBake reports whether an instance that is out of retries has a newer task than the step's bake. That
-// happens in a paused deploy, whose bake goes on without such an instance.
-func (r *rollout) hasRestartedInBake() bool {
-	for number := range r.instancesOf(r.step(int(r.job.rec.Instances))) {
-		t := r.job.slot(number).ready(r.deploy.class.version())
-		isNewerThanBake := t != nil && r.rec.StableAt != 0 && t.rec.ReadyAt > r.rec.StableAt
-		if isNewerThanBake && r.isOutOfRetries(number) {
-			return true
-		}
-	}
-	return false
-}
-
-// resetDeadlines restarts the deadlines of a deploy that was held.
-func (ro *rollouts) resetDeadlines(r *rollout) {
-	rec := ro.editRollout(r)
-	rec.ProgressAt, rec.PulseAt = ro.now, ro.now
-	if rec.FirstStableAt != 0 {
-		rec.FirstStableAt = ro.now
-	}
-	if rec.GateAt != 0 {
-		rec.GateAt = ro.now
-	}
 }

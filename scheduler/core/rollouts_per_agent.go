@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -19,8 +19,6 @@ import (
 const (
 	// maxNamedHosts is how many machines a message names.
 	maxNamedHosts = 3
-	// maxSkipped limits the instances that a rollout skips, so that its record stays small.
-	maxSkipped = 1000
 	// rollbackAgentWait is how long a rollback waits for a full or unreachable agent, in ms.
 	rollbackAgentWait = 30_000
 )
@@ -53,39 +51,28 @@ func (j *job) outlastsInstance(t *task) bool {
 	return target.spec.PerAgent || t.class.spec.PerAgent && !target.placing.HasLimits()
 }
 
-// lacksAgents returns why a deploy cannot succeed although it waits for no instance, or "".
-func (ro *rollouts) lacksAgents(j *job) string {
+// lacksAgents returns why a deploy cannot succeed although it waits for no instance, or None.
+func (ro *rollouts) lacksAgents(j *job) rollout.Blocker {
 	if j.roster == nil {
-		return ""
+		return rollout.None
 	}
 	if !ro.mesos.listed {
-		return "the Mesos master has not listed its agents"
+		return rollout.NoAgentList
 	}
 	// It would reach all agents at once when they return, without having passed a step.
 	hasLostAgents := j.rollout.rec.InstancesBefore > 0 && !j.isRollingBack()
 	isServing := func(s *slot) bool { return s.serving() != nil }
 	if j.rec.Instances == 0 && (hasLostAgents || slices.ContainsFunc(j.slots, isServing)) {
-		return cmp.Or(j.rec.Uncovered, steps.NoAgents)
+		return rollout.NoAgents
 	}
-	return ""
+	return rollout.None
 }
 
-// awaitAgents holds a deploy that lacksAgents until its deadline.
-func (ro *rollouts) awaitAgents(r *rollout) {
-	due := ro.awaitsProgressSince(r.job, r.rec.ProgressAt) + r.policy.Deadline.Millis()
-	switch {
-	case r.rec.Phase == phaseRollingBack:
-		ro.checkRollbackDeadline(r, int(r.job.rec.Instances))
-	case !ro.mesos.subscribed, ro.checkHeld(r) != "":
-	case ro.mesos.listed && r.rec.StableAt != 0: // its step was complete, so the wait for agents begins only now
-		ro.restartStep(r, 0)
-		ro.editRollout(r).StableAt = 0
-		ro.touch(r.job)
-	case due > ro.now:
-		ro.touchAt(r.job, due)
-	default:
-		ro.failDeploy(r, ro.lacksAgents(r.job), api.Diagnosis{})
+func (ro *rollouts) describeLackOfAgents(j *job) string {
+	if !ro.mesos.listed {
+		return "the Mesos master has not listed its agents"
 	}
+	return cmp.Or(j.rec.Uncovered, steps.NoAgents)
 }
 
 // blockedByAgent returns the task of a per-agent instance that is unreachable or waits for capacity, or nil.
@@ -107,43 +94,6 @@ func (s *slot) wasTakenDown(since int64) bool {
 // awaitsReturn reports whether a per-agent instance was taken down, and should serve again despite any failed attempts.
 func (sv *services) awaitsReturn(s *slot) bool {
 	return s.state().WasTakenDown() && !sv.isCrashLooping(s.newest())
-}
-
-// blockedInstances returns the instances of a deploy step that wait for their agents.
-func (ro *rollouts) blockedInstances(r *rollout, step steps.Step) (blocked []uint32) {
-	for instance := range r.instancesOf(step) {
-		if s := r.job.slot(instance); s.blockedByAgent() != nil && !ro.isStable(r, instance) {
-			blocked = append(blocked, instance)
-		}
-	}
-	return blocked
-}
-
-// skipOrFail handles the deadline of a deploy that waits for agents. It continues without them if update.failures
-// allows that.
-func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
-	j, n := r.job, int(r.job.rec.Instances)
-	failed, _ := r.countFailed(n)
-	if failed+len(blocked) > r.policy.Failures.AtMost(n) || len(r.rec.Skipped)+len(blocked) > maxSkipped {
-		ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s; "+
-			"repair or drain such agents, or raise update.failures to skip them",
-			r.policy.Deadline, ro.describeBlocked(j, blocked)), ro.diagnoseStep(r, r.step(n)))
-		return
-	}
-	rec := ro.editRollout(r)
-	if rec.Skipped == nil {
-		rec.Skipped = map[uint32]bool{}
-	}
-	for _, instance := range blocked {
-		rec.Skipped[instance] = true
-		if t := j.slot(instance).blockedByAgent(); ro.services.CanRun(t.rec.Id, r.deploy.class.version()) {
-			ro.stopOutdatedAway(j, instance)
-		}
-	}
-	rec.ProgressAt, rec.FirstStableAt = ro.now, 0
-	ro.emitDeploy(j, r.deploy, "deploy.progressed",
-		"the deploy goes on without some agents: "+ro.describeBlocked(j, blocked))
-	ro.touch(j)
 }
 
 // stopOutdatedAway stops the unreachable tasks of other versions than the job's, for a per-agent instance that a deploy
@@ -179,7 +129,7 @@ func (ro *rollouts) describeBlocked(j *job, instances []uint32) string {
 }
 
 // coverageNote describes the agents that a successful deploy has not reached; "" if there are none.
-func (ro *rollouts) coverageNote(r *rollout) string {
+func (ro *rollouts) coverageNote(r *jobRollout) string {
 	j := r.job
 	if j.roster != nil && j.rec.Instances == 0 {
 		return cmp.Or(j.rec.Uncovered, steps.NoAgents)
@@ -199,13 +149,13 @@ func (ro *rollouts) coverageNote(r *rollout) string {
 
 // isLeftBehind reports whether a rollback no longer waits for an instance without capacity or a reachable agent. It
 // waits for those that it has stopped itself, or it could stop all instances for a spec that fits nowhere.
-func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
+func (sv *services) isLeftBehind(r *jobRollout, s *slot) bool {
 	if sv.lacksAgentsInOutage(r.job) {
 		return false
 	}
 	if s.agent == "" {
-		return s.onOtherVersion(r.fallback().class.version()) == nil &&
-			(sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
+		isOnOldVersion := r.job.isRollingBack() && s.onOtherVersion(r.goal().version()) == nil
+		return isOnOldVersion && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
 	}
 	t := s.blockedByAgent()
 	if t == nil || s.serving() != nil || !sv.mesos.subscribed ||
@@ -221,26 +171,25 @@ func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
 
 // isExempt reports whether the per-agent instance at a position may be down without holding up an update. Such
 // instances do not stand in for each other, so only those count that the update has reached.
-func (sv *services) isExempt(r *rollout, p *phase, position int) bool {
+func (sv *services) isExempt(r *jobRollout, p *phase, position int) bool {
 	instance := r.job.rec.InstanceAt(position)
 	s := r.job.slot(instance)
-	if p.isRollback {
-		return sv.isLeftBehind(r, s)
-	}
-	if r.isOutOfRetries(instance) { // if that fails the deploy, it must not stop another instance first
+	hasOnlyNewTask := s.onOtherVersion(p.next.version()) == nil // otherwise that one uses the surge
+	switch {
+	case r.isRollback() && (r.wasDown(s) && hasOnlyNewTask || sv.isLeftBehind(r, s)):
+		return true
+	case p.isRollback, r.isRollback() && r.isOutOfRetries(instance):
+		return false
+	case r.isOutOfRetries(instance): // if that fails the deploy, it must not stop another instance first
 		return p.toleratesFailures
 	}
 	isReached := p.members.Has(position) || s.onVersion(p.next.version()) != nil
 	return !isReached && !sv.awaitsReturn(s)
 }
 
-// toleratesFailures reports whether the instances that a deploy has given up on are within update.failures.
-func (r *rollout) toleratesFailures(n int) bool {
-	if len(r.rec.Failures) == 0 {
-		return true
-	}
-	failed, example := r.countFailed(n)
-	return example == nil || failed <= r.policy.Failures.AtMost(n)
+// toleratesFailures reports whether a rollout goes on without the instances that it has given up on.
+func (r *jobRollout) toleratesFailures() bool {
+	return r.isRollback() || rollout.Tolerates(r.rec, r.job.rec, r.policy)
 }
 
 // countLostAgent counts an agent that is lost under a new per-agent task before that is ready. The task may have taken
@@ -260,25 +209,11 @@ func (ro *rollouts) countLostAgent(t *task) {
 	}
 }
 
-// hasLostTooManyAgents reports whether lost agents take a deploy of n instances beyond update.failures.
-func (r *rollout) hasLostTooManyAgents(n int) bool {
-	if r.rec.LostAgents == 0 {
-		return false
-	}
-	failed, _ := r.countFailed(n)
-	return failed > r.policy.Failures.AtMost(n+int(r.rec.LostAgents))
+func (r *jobRollout) hasLostTooManyAgents() bool {
+	return rollout.HasLostTooMany(r.rec, r.job.rec, r.policy)
 }
 
-// enforceLostAgents fails a deploy that has lost too many agents, and reports whether it did.
-func (ro *rollouts) enforceLostAgents(r *rollout, n int) bool {
-	if r.rec.Paused || !r.hasLostTooManyAgents(n) {
-		return false
-	}
-	ro.failDeploy(r, r.lostAgentsNote()+", which is more than update.failures tolerates", api.Diagnosis{})
-	return true
-}
-
-func (r *rollout) lostAgentsNote() string {
+func (r *jobRollout) lostAgentsNote() string {
 	switch r.rec.LostAgents {
 	case 0:
 		return ""
@@ -291,16 +226,16 @@ func (r *rollout) lostAgentsNote() string {
 
 // recordBarredHost records an instance that leaves a per-agent service after its deploy has stopped the old task,
 // since an operator has deactivated the agent in that moment.
-func (s *state) recordBarredHost(r *rollout, slot *slot) {
+func (s *state) recordBarredHost(r *jobRollout, slot *slot) {
 	isDeactivated := s.isConnected(slot.agent) && s.placer.IsDeactivated(slot.agent)
 	hasMadeWay := slot.state().Exit == instance.MadeWay && slot.wasTakenDown(r.deploy.rec.CreatedAt)
-	if isDeactivated && hasMadeWay && len(r.rec.BarredHosts) < maxSkipped {
+	if isDeactivated && hasMadeWay && len(r.rec.BarredHosts) < rollout.MaxSkipped {
 		rec := s.editRollout(r)
 		rec.BarredHosts = append(rec.BarredHosts, validText(s.placer.HostOf(slot.agent)))
 	}
 }
 
-func (r *rollout) barredHostsNote() string {
+func (r *jobRollout) barredHostsNote() string {
 	if len(r.rec.BarredHosts) == 0 {
 		return ""
 	}

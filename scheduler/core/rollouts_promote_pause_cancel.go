@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -29,7 +30,7 @@ func (ro *rollouts) steer(j *job, op SteerDeploy, actor string) (Result, *Error)
 		by += ": " + op.Reason
 	}
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: r.deploy.rec.Number}
-	if op.Action == SteerCancel {
+	if op.Action == SteerCancel && !r.isRollback() {
 		result.Warnings = ro.dataWarnings(r.deploy, r.fallback())
 	}
 	changed, err := ro.steerRollout(r, op, by)
@@ -37,10 +38,10 @@ func (ro *rollouts) steer(j *job, op SteerDeploy, actor string) (Result, *Error)
 	return result, err
 }
 
-func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed bool, err *Error) {
+func (ro *rollouts) steerRollout(r *jobRollout, op SteerDeploy, by string) (changed bool, err *Error) {
 	number := r.deploy.rec.Number
 	if op.Unchecked {
-		if changed = ro.uncheckRollout(r.job); !r.rec.Paused {
+		if changed = ro.uncheckRollout(r.job); !r.rec.IsPaused() {
 			return changed, nil
 		}
 	}
@@ -50,12 +51,12 @@ func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed
 	}
 	switch op.Action {
 	case SteerPause:
-		if r.rec.Paused {
+		if r.rec.IsPaused() {
 			return false, nil
 		}
-		ro.pauseDeploy(r, by, "")
+		ro.pauseDeploy(r, pauseByPerson, by)
 	case SteerResume:
-		if !r.rec.Paused {
+		if !r.rec.IsPaused() {
 			return false, nil
 		}
 		ro.resumeDeploy(r, by)
@@ -75,15 +76,13 @@ func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed
 }
 
 // pulse allows a deploy to continue for another interval.
-func (ro *rollouts) pulse(r *rollout) (changed bool) {
+func (ro *rollouts) pulse(r *jobRollout) (changed bool) {
 	if !r.rec.PulseMissed && ro.now-r.rec.PulseAt < 1000 {
 		return false // the last one was just now
 	}
-	rec := ro.editRollout(r)
-	rec.PulseAt = ro.now
-	if rec.PulseMissed {
-		rec.PulseMissed = false
-		ro.resetDeadlines(r)
+	wasMissed := r.rec.PulseMissed
+	rollout.Pulse(ro.editRollout(r), ro.now)
+	if wasMissed {
 		ro.offers.countDeploying(r.job)
 		ro.emitDeploy(r.job, r.deploy, "deploy.goes_on", "its pulse is back")
 	}
@@ -92,9 +91,9 @@ func (ro *rollouts) pulse(r *rollout) (changed bool) {
 }
 
 // promote skips the remaining conditions of the current deploy step, or of all steps if full is set.
-func (ro *rollouts) promote(r *rollout, full bool, by string) (changed bool, err *Error) {
+func (ro *rollouts) promote(r *jobRollout, full bool, by string) (changed bool, err *Error) {
 	switch {
-	case r.rec.Paused:
+	case r.rec.IsPaused():
 		return false, conflict("resume deploy %d of %s first: it is %s",
 			r.deploy.rec.Number, r.job.rec.Key, steps.PausedText(r.rec))
 	case r.rec.PromotedFully:
@@ -118,11 +117,13 @@ func (ro *rollouts) promote(r *rollout, full bool, by string) (changed bool, err
 	return true, nil
 }
 
-// cancelDeploy ends a deploy, and rolls its instances back if possible.
-func (ro *rollouts) cancelDeploy(r *rollout, reason string) {
+// cancelDeploy ends a deploy, and rolls its instances back if possible. A rollback only stops.
+func (ro *rollouts) cancelDeploy(r *jobRollout, reason string) {
 	j, d := r.job, r.deploy
 	reason += ro.interruptionNote(r)
 	switch from := j.deploy(d.rec.From); {
+	case r.isRollback() && !r.rec.AwaitsResume: // the version that it leaves returns only by name
+		ro.endDeploy(j, d, deployCancelled, reason+j.describeStopped())
 	case r.fallback() != nil:
 		ro.beginRollback(r, deployCancelled, reason)
 	case r.rec.IsBefore():

@@ -1,21 +1,21 @@
 package core
 
-import "github.com/perigee-sched/perigee/scheduler/core/reconcile"
+import (
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
+)
 
 // reconcileService moves a service toward its desired state as far as it may now, and then checks the progress of its
 // deploy. It runs after every change and is stateless: that progress is in the rollout.
 func (ro *rollouts) reconcileService(j *job) {
 	ro.services.updateKept(j)
 	defer ro.services.updateKept(j)
-	if r := j.rollout; r != nil && r.awaitsSwitchBack() {
-		ro.resumeSwitchBack(r)
-	}
 	isOldDown := ro.watchOldVersion(j)
 	p := ro.phaseOf(j)
 	p.stopsBroken = isOldDown
 	ro.services.converge(j, &p)
 	ro.recordDependencyWait(j)
-	ro.checkProgress(j, p.instances)
+	ro.checkProgress(j)
 	ro.services.recordStopWait(j)
 	ro.services.checkRecovered(j, p.instances)
 }
@@ -32,50 +32,36 @@ func (ro *rollouts) phaseOf(j *job) phase {
 		return phase{instances: n}
 	case r.rec.IsBefore(): // instances that a pause has stopped wait for the new spec
 		return phase{instances: n, isFrozen: r.rec.FromPause}
-	case ro.lacksAgents(j) != "":
+	case ro.lacksAgents(j) != rollout.None:
 		return phase{instances: n, isFrozen: true}
-	case r.awaitsSwitchBack():
-		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class, withheldSize: r.oldSetSize()}
+	case r.rec.Phase == phaseKeeping, r.awaitsSwitchBack():
+		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class}
 	case r.awaitsServerSetBack():
 		return phase{instances: n, serving: r.fallback().class, withheld: r.deploy.class, keepsWithheld: true}
 	case r.rec.Phase == phaseRollingBack:
 		return ro.rollbackPhase(r, n)
-	case r.rec.Phase == phaseKeeping:
-		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class}
 	case r.isBlueGreen():
 		return phase{instances: n, withheld: r.deploy.class, withheldSize: n}
-	case ro.checkHeld(r) != "", r.hasLostTooManyAgents(n):
+	case ro.isHeld(r), r.hasLostTooManyAgents():
 		return phase{instances: n, next: r.deploy.class, rest: reconcile.Paused}
 	default:
 		step := r.step(n)
 		if step.IsCanary && j.isPerAgent() { // an earlier canary may have returned with its agent
-			ro.enrolMoved(r, n)
+			ro.enrolMoved(r, step)
 		}
 		return phase{instances: n, next: r.deploy.class, members: r.members(step), rest: reconcile.Later,
-			batch: max(step.Target()-step.Before(), 1), isCanary: step.IsCanary, toleratesFailures: r.toleratesFailures(n)}
+			batch: max(step.Target()-step.Before(), 1), isCanary: step.IsCanary, toleratesFailures: r.toleratesFailures()}
 	}
 }
 
-// checkProgress moves the deploy of a service with n instances to its next step or phase, if it is ready for that.
-func (ro *rollouts) checkProgress(j *job, n int) {
-	if j.rec.Paused || j.rec.Removing || j.target().rec.AwaitsBefore() || j.beforeRollout() != nil {
-		return
-	}
-	switch r := j.rollout; {
-	case r == nil:
+// checkProgress advances the rollout of a service, if it has instances to move.
+func (ro *rollouts) checkProgress(j *job) {
+	switch {
+	case j.rec.Paused, j.rec.Removing, j.target().rec.AwaitsBefore(), j.beforeRollout() != nil:
+	case j.rollout != nil:
+		ro.advance(j.rollout)
+	default:
 		ro.noteUnconfirmed(j)
 		ro.services.rebalanceSoon(j)
-	case ro.lacksAgents(j) != "":
-		ro.awaitAgents(r)
-	case r.awaitsSwitchBack():
-		ro.checkOldSet(r, n)
-	case r.awaitsServerSetBack(): // without a deadline: ending the rollback would move no traffic either
-		j.stopWait = serverSetWait
-	case r.rec.Phase == phaseRollingBack:
-		ro.checkRollback(r, n)
-	case r.rec.Phase == phaseKeeping:
-		ro.checkKeep(r)
-	default:
-		ro.checkStep(r, n)
 	}
 }

@@ -6,65 +6,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// noRollbackReason describes the consequence of a job's first deploy ending without success.
-func (ro *rollouts) noRollbackReason(d *deploy) string {
-	if ro.groupDeploying(d) != nil { // the group says what becomes of the job
-		return "there is no earlier deploy to return to"
-	}
-	return "there is no earlier deploy to return to, so its instances stay as they are"
-}
-
-// failDeploy applies the job's failure policy to a failed deploy. root is zero if cause says all that is known.
-func (ro *rollouts) failDeploy(r *rollout, cause string, root api.Diagnosis) {
-	j, d := r.job, r.deploy
-	ro.recordFailure(d, cause, root)
-	ro.endSwitch(j)
-	switch {
-	case r.rec.Resumed:
-		ro.failAndPause(r, cause)
-	case r.policy.OnFailure == api.FailurePauses:
-		ro.rejectSecretsOf(j, d)
-		ro.pauseDeploy(r, "it failed: "+cause, cause)
-	case r.rollsBackOnFailure() && r.rec.OldIsDown:
-		ro.failWithoutUndoing(r, cause)
-	case r.rollsBackOnFailure():
-		ro.beginRollback(r, deployRolledBack, cause)
-	case r.policy.OnFailure == api.FailureRollsBack && r.keepsData():
-		why := r.describeKeptData()
-		ro.recordConsequence(d, ", and was not rolled back, "+why)
-		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances))+"; not rolled back, "+why)
-	case r.policy.OnFailure == api.FailureRollsBack:
-		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
-		ro.endDeploy(j, d, deployFailed, cause+"; "+ro.noRollbackReason(d))
-	default:
-		ro.recordConsequence(d, ", and was not rolled back")
-		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances)))
-	}
-}
-
-// failAndPause ends a failed deploy that had resumed its job, and pauses the job again.
-func (ro *rollouts) failAndPause(r *rollout, cause string) {
-	j, d := r.job, r.deploy
-	if prev := r.fallback(); prev != nil {
-		ro.editJob(j).Deploy = prev.rec.Number
-		ro.restoreInstanceCount(r)
-	}
-	ro.recordConsequence(d, ", and the job is paused again")
-	ro.endDeploy(j, d, deployFailed, cause+"; the job is paused again")
-	ro.suspend(j, fmt.Sprintf("deploy %d failed", d.rec.Number), 0)
-	ro.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: j.rec.PauseReason, Actor: "perigee"})
-}
-
 // beginRollback starts rolling a deploy's instances back to the previous deploy. When they are back, the deploy ends
 // with outcome.
-func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause string) {
+func (ro *rollouts) beginRollback(r *jobRollout, outcome record.DeployState, cause string) {
 	j, d := r.job, r.deploy
 	if r.rec.IsBefore() && j.target() == r.fallback() && !j.runsOtherVersions() {
 		ro.endDeploy(j, d, outcome, cause+"; no instance was touched")
@@ -73,20 +24,17 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	ro.cancelBefore(r, cause)
 	ro.endSwitch(j)
 	ro.supersedeScaling(j, r.fallback())
-	rec := ro.editRollout(r)
-	rec.Outcome, rec.Cause = outcome, cause
-	rec.Paused, rec.PauseReason = false, ""
-	rec.Unchecked = false // the user has accepted the risk of other stops
-	rec.StepAt, rec.ProgressAt, rec.MaxStable, rec.StableAt = ro.now, ro.now, 0, 0
-	ro.editJob(j).Deploy = rec.Back
-	j.rec.Stable = rec.Back
-	if rec.Phase != phaseKeeping {
+	hasSwitched := r.rec.Phase == phaseKeeping
+	rollout.Return(ro.editRollout(r), outcome, cause, ro.now)
+	ro.editJob(j).Deploy = r.rec.Back
+	j.rec.Stable = r.rec.Back
+	ro.offers.countDeploying(j)
+	if hasSwitched {
+		ro.advance(r) // the traffic returns in this entry
+	} else {
 		ro.restoreInstanceCount(r)
 		ro.reverseServerSetSwitch(r)
-	} else if !ro.trySwitchBack(r) {
-		cause += fmt.Sprintf("; deploy %d serves until deploy %d is ready", d.rec.Number, rec.Back)
 	}
-	ro.setPhase(r, phaseRollingBack)
 	ro.setDeployState(j, d, deployRollingBack, cause)
 	ro.releaseUnannounced(j)
 	if j.rec.Paused {
@@ -98,7 +46,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 }
 
 // restoreInstanceCount restores the number of instances if the deploy, or the autoscaling that it began, changed it.
-func (ro *rollouts) restoreInstanceCount(r *rollout) {
+func (ro *rollouts) restoreInstanceCount(r *jobRollout) {
 	wasOverridden := r.rec.ScaleBefore.GetTimedScale() != nil && !r.rec.IsBefore()
 	if r.rec.InstancesChanged || wasOverridden || r.job.rec.Autoscaling != nil {
 		ro.restoreScale(r.job, r.rec.InstancesBefore, r.rec.ScaleBefore, "perigee")
@@ -106,14 +54,15 @@ func (ro *rollouts) restoreInstanceCount(r *rollout) {
 }
 
 // rollbackPhase returns instances to the previous deploy, highest first, in batches as large as the deploy's largest.
-func (ro *rollouts) rollbackPhase(r *rollout, n int) phase {
+func (ro *rollouts) rollbackPhase(r *jobRollout, n int) phase {
 	p := phase{instances: n, next: r.fallback().class, first: n, rest: reconcile.Later, isRollback: true,
-		batch: r.policy.RollbackBatch(r.rec, n)}
+		batch: r.policy.RollbackBatch(r.rec, n), toleratesFailures: true}
 	for unfinished := 0; p.first > 0 && unfinished < p.batch; {
 		p.first--
 		instance := r.job.rec.InstanceAt(p.first)
 		s := r.job.slot(instance)
-		if !r.isBack(instance) && !ro.services.isLeftBehind(r, s) && !ro.isStranded(s) {
+		isPassedOver := r.isOutOfRetries(instance) || ro.services.isStranded(s)
+		if !r.isBack(instance) && !isPassedOver && !ro.services.isLeftBehind(r, s) {
 			unfinished++
 		}
 	}
@@ -121,14 +70,14 @@ func (ro *rollouts) rollbackPhase(r *rollout, n int) phase {
 }
 
 // isStranded reports whether an ordinary instance can do nothing until its agent returns. It holds up no other.
-func (ro *rollouts) isStranded(s *slot) bool {
-	isReachable := func(t *task) bool { return !ro.isAway(t) }
+func (sv *services) isStranded(s *slot) bool {
+	isReachable := func(t *task) bool { return !sv.isAway(t) }
 	return s.agent == "" && len(s.live) > 0 && !slices.ContainsFunc(s.live, isReachable)
 }
 
 // isUntouchedAndDown reports whether an instance has never left the earlier version, and is broken or away. A rollback
 // cannot repair that.
-func (sv *services) isUntouchedAndDown(r *rollout, s *slot) bool {
+func (sv *services) isUntouchedAndDown(r *jobRollout, s *slot) bool {
 	state := s.state()
 	if state.Served != r.fallback().class.version() || state.Exit == instance.MadeWay || r.job.hasWithheldSet() {
 		return false
@@ -136,103 +85,103 @@ func (sv *services) isUntouchedAndDown(r *rollout, s *slot) bool {
 	return sv.isBrokenOrAway(s)
 }
 
-// isBack reports whether a rollback has nothing more to do for an instance.
-func (r *rollout) isBack(instance uint32) bool {
+// isBack reports whether a return has nothing more to do for an instance.
+func (r *jobRollout) isBack(instance uint32) bool {
 	return r.job.isReadyOn(instance, r.fallback().class.version()) || r.isUntouchedAndUnready(r.job.slot(instance))
 }
 
-// checkRollback records the progress of a rollback, and ends it once all instances are back.
-func (ro *rollouts) checkRollback(r *rollout, n int) {
-	prev := r.fallback()
-	stable := 0
+func (r *jobRollout) countBack() (n int) {
+	for position := range int(r.job.rec.Instances) {
+		if r.isBack(r.job.rec.InstanceAt(position)) {
+			n++
+		}
+	}
+	return n
+}
+
+// wasDown reports whether an instance has not served since before a rollback.
+func (r *jobRollout) wasDown(s *slot) bool {
+	began := r.deploy.rec.CreatedAt
+	if r.job.isRollingBack() {
+		began = r.rec.StepAt
+	}
+	wasUnready := func(t *task) bool { return t.rec.UnreadySince() < began }
+	return s.serving() == nil && slices.ContainsFunc(s.live, wasUnready)
+}
+
+// rollbackBudget returns how many instances a rollback may take down in a step.
+func (r *jobRollout) rollbackBudget(step steps.Step) int {
+	n, batch := int(r.job.rec.Instances), step.Target()-step.Before()
+	switch {
+	case r.job.isRollingBack():
+		batch = r.policy.RollbackBatch(r.rec, n)
+	case r.isBlueGreen():
+		return r.job.unavailableLimit(n)
+	}
+	_, budget := r.policy.MoveLimits(n, max(batch, 1), 0)
+	return max(budget, r.inheritedLimit(n))
+}
+
+// endReturn ends a deploy whose instances are back on the earlier one.
+func (ro *rollouts) endReturn(r *jobRollout) {
+	j, prev := r.job, r.fallback()
+	notes := []string{r.rec.Cause, fmt.Sprintf("the instances are back on deploy %d", r.rec.Back)}
+	var warnings []string
+	if behind := ro.leaveBehind(r); behind != "" {
+		notes[1] += ", with exceptions: " + behind
+		warnings = []string{"not all instances are back: " + behind}
+	}
+	if tolerated := r.describeTolerated(); tolerated != "" {
+		notes = append(notes, tolerated)
+	}
+	if t := ro.findUnconfirmed(j, prev.class.version()); t != nil {
+		notes = append(notes, ro.waitFor(t).Describe())
+	}
+	dataWarnings := ro.dataWarnings(r.deploy, prev)
+	ro.recordRollbackWarnings(r.deploy, slices.Concat(dataWarnings, warnings))
+	ro.settleThrough(j, r.deploy.class.version())
+	ro.endDeploy(j, r.deploy, r.rec.Outcome, strings.Join(slices.Concat(notes, dataWarnings), "; "))
+}
+
+// leaveBehind describes the instances that a rollback ends without; "" if there are none. Those on agents that are away
+// get its version when they return.
+func (ro *rollouts) leaveBehind(r *jobRollout) string {
 	var behind []uint32
-	for i := n - 1; i >= 0; i-- {
-		instance := r.job.rec.InstanceAt(i)
-		if r.isBack(instance) {
-			stable++
-		} else if ro.services.isLeftBehind(r, r.job.slot(instance)) {
-			stable++
-			behind = append(behind, instance)
+	for _, number := range slices.Backward(r.rec.Excused) {
+		if ro.services.isLeftBehind(r, r.job.slot(number)) {
+			behind = append(behind, number)
 		}
 	}
-	if stable > int(r.rec.MaxStable) {
-		rec := ro.editRollout(r)
-		rec.MaxStable, rec.ProgressAt = uint32(stable), ro.now
-		if r.rec.StepAt != ro.now { // do not report instances that never moved
-			ro.emitDeploy(r.job, r.deploy, "deploy.progressed", fmt.Sprintf("%d of %d instances are back on deploy %d",
-				stable-len(behind), n, r.rec.Back))
-		}
+	if len(behind) == 0 {
+		return ""
 	}
-	if stable == n && ro.awaitTraffic(r) {
-		return
+	text := ro.describeBlocked(r.job, behind)
+	for _, number := range behind {
+		ro.stopOutdatedAway(r.job, number)
 	}
-	if stable == n {
-		reason := r.rec.Cause + fmt.Sprintf("; the instances are back on deploy %d", r.rec.Back)
-		var warnings []string
-		if len(behind) > 0 {
-			blocked := ro.describeBlocked(r.job, behind)
-			reason += ", except where an agent prevents that: " + blocked
-			warnings = []string{"not all instances are back: " + blocked}
-		}
-		if t := ro.findUnconfirmed(r.job, prev.class.version()); t != nil {
-			reason += "; " + ro.describeWait(t)
-		}
-		for _, number := range behind {
-			ro.stopOutdatedAway(r.job, number)
-		}
-		dataWarnings := ro.dataWarnings(r.deploy, prev)
-		reason = strings.Join(append([]string{reason}, dataWarnings...), "; ")
-		ro.recordRollbackWarnings(r.deploy, slices.Concat(dataWarnings, warnings))
-		ro.settleThrough(r.job, r.deploy.class.version())
-		ro.endDeploy(r.job, r.deploy, r.rec.Outcome, reason)
-		return
-	}
-	ro.checkRollbackDeadline(r, n)
+	return text
 }
 
 // isUntouchedAndUnready reports whether an instance has only its task from before the deploy, whose readiness check
 // fails. A rollback cannot repair that, so it does not wait for it.
-func (r *rollout) isUntouchedAndUnready(s *slot) bool {
+func (r *jobRollout) isUntouchedAndUnready(s *slot) bool {
 	t := s.onVersion(r.fallback().class.version())
 	return t != nil && s.countActive() == 1 && t.rec.CreatedAt <= r.deploy.rec.CreatedAt &&
 		(t.rec.IsUnready() || t.rec.GetReadyCheck() != "") && !s.isLeftover(t)
 }
 
-// checkRollbackDeadline fails a rollback that has made no progress by its deadline.
-func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
-	if !ro.mesos.subscribed {
-		return // checked again on subscription
-	}
-	if ro.holdDeadline(r) {
-		return
-	}
-	if ro.awaitDeadline(r, steps.Step{}) {
-		return
-	}
-	if ro.extendDeadline(r) {
-		return
-	}
-	wait := r.job.stopWait
-	if wait == "" {
-		wait = ro.describeUnready(r, r.fallback().class.version(), n, ro.offers.explainTask)
-	}
-	ro.recordConsequence(r.deploy, fmt.Sprintf(", and its rollback to deploy %d made no progress", r.rec.Back))
-	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; the rollback to deploy %d made no progress for %s: %s",
-		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+wait, "; ")))
-}
-
-// describeRollbackOutage returns which other system keeps the tasks of a rollback from serving, or "". Their version
-// has worked before, and undoing the rollback would leave the job on the one that has not.
-func (ro *rollouts) describeRollbackOutage(j *job) string {
+// findRollbackOutage returns which other system keeps the tasks of a rollback from serving, or nil. Their version has
+// worked before, so the rollback waits for that system.
+func (ro *rollouts) findRollbackOutage(j *job) *record.Wait {
 	if !j.rollout.isRollback() {
-		return ""
+		return nil
 	}
 	if j.rollout.awaitsServerSetBack() {
-		return "the " + serverSetWait
+		return &record.Wait{Kind: waitServerSet}
 	}
 	if j.upstreams != nil && j.target().class.spec.Balancer != nil && j.rollout.outlastsBalancer() {
 		if problem := j.upstreams.rec.Problem(ro.now); problem != "" {
-			return problem
+			return &record.Wait{Kind: waitBalancerProblem, Detail: problem}
 		}
 	}
 	for number, s := range j.slots {
@@ -241,24 +190,23 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 		}
 		t := s.onVersion(j.target().class.version())
 		if t != nil && t.rec.Proven && ro.awaitsServerSet(t) && !j.rollout.triesOtherServerSet() {
-			return fmt.Sprintf("instance %d is waiting to be announced in ZooKeeper", number)
+			return &record.Wait{Kind: waitAnnouncement, Instance: uint32(number)}
 		}
-		if t == nil || t.rec.RunningAt != 0 {
-			continue
-		}
-		if t.rec.State == taskStarting && strings.HasPrefix(t.rec.Message, api.CredentialWaitPrefix) {
-			return fmt.Sprintf("instance %d %s", number, t.rec.Message)
+		if t != nil && t.rec.AwaitsCredentials() {
+			return &record.Wait{Kind: waitCredentials, Instance: uint32(number), Detail: t.rec.Message}
 		}
 	}
-	return ""
+	return nil
 }
 
 // outlastsBalancer reports whether a rollout, which may be nil, waits for as long as the load balancer refuses its
 // tasks. One that returns to other settings does not: another service may have taken its path.
-func (r *rollout) outlastsBalancer() bool { return r.isRollback() && !r.triesOtherBalancerSettings() }
+func (r *jobRollout) outlastsBalancer() bool {
+	return r.isRollback() && !r.triesOtherBalancerSettings()
+}
 
-// triesOtherBalancerSettings reports whether undoing a rollout would change the settings of its load balancer.
-func (r *rollout) triesOtherBalancerSettings() bool {
+// triesOtherBalancerSettings reports whether a rollout changes the settings of its load balancer.
+func (r *jobRollout) triesOtherBalancerSettings() bool {
 	hasWayBack := r.rec.Phase != phaseRollingBack && r.fallback() != nil
 	return hasWayBack && !reflect.DeepEqual(r.deploy.class.spec.Balancer, r.fallback().class.spec.Balancer)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/probation"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -32,7 +33,7 @@ func (t *task) processes() map[string]api.Process {
 }
 
 // judgesSidecars reports whether a rollout moves a service away from a version that has worked, other than back.
-func (r *rollout) judgesSidecars() bool {
+func (r *jobRollout) judgesSidecars() bool {
 	d := r.deploy
 	movesForward := d.rec.State == deployInProgress && d.rec.Kind != record.DeployKind_DEPLOY_KIND_ROLLBACK
 	if len(d.class.spec.Sidecars) == 0 || !movesForward {
@@ -137,39 +138,22 @@ func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
 	}
 }
 
-// checkSidecars reports whether a deploy step may end. It waits for the verdict on sidecars that have crashed in its
-// instances. If those of another have passed, it waits for only half the deadline: in a large service,
-// there may always be one.
-func (ro *rollouts) checkSidecars(r *rollout, step steps.Step) bool {
+// describeSidecars adds what the sidecars of a stable step have shown.
+func (ro *rollouts) describeSidecars(r *jobRollout, step steps.Step, c *rollout.Conditions) {
 	if !r.judgesSidecars() {
-		return true
+		return
 	}
-	hasPassed, hasProof, hasCrashed := false, false, false
 	for instance := range r.instancesOf(step) {
 		t := r.job.slot(instance).ready(r.deploy.class.version())
 		if t == nil || r.isOutOfRetries(instance) {
 			continue
 		}
-		if due := ro.countsFrom(t.rec.RunningAt) + t.sidecarTrial(); due > ro.now {
-			ro.touchAt(r.job, due)
-			return false
-		}
+		c.TrialEnd = max(c.TrialEnd, ro.countsFrom(t.rec.RunningAt)+t.sidecarTrial())
 		if verdict, _ := ro.judgeSidecars(t); verdict == probation.Pass {
-			hasPassed = true
-			hasProof = hasProof || !t.hasOwnExcuse()
+			c.HasPassed = true
+			c.HasProof = c.HasProof || !t.hasOwnExcuse()
 		} else {
-			hasCrashed = true
+			c.HasCrashed = true
 		}
 	}
-	limit := ro.countsFrom(max(r.rec.StableAt, r.rec.ProgressAt)) + step.Bake.Millis() + r.policy.Deadline.Millis()/2
-	switch {
-	case hasCrashed && !hasPassed:
-		return false // until the next report of a sidecar
-	case hasCrashed && ro.now < limit:
-		ro.touchAt(r.job, limit)
-		return false
-	case hasProof && !r.rec.SidecarsProven:
-		ro.editRollout(r).SidecarsProven = true
-	}
-	return true
 }

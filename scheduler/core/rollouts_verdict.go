@@ -5,49 +5,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A deploy succeeds only if its version has shown that it works, and names the instances that it has excused.
 
-// works reports whether an instance is ready on the deploy's version, and no sidecar has failed it.
-func (r *rollout) works(number uint32) bool {
-	return r.job.isReadyOn(number, r.deploy.class.version()) && r.rec.SidecarFailures[number] == ""
-}
-
-func (r *rollout) hasReadyInstance(step steps.Step) bool {
-	for number := range r.instancesOf(step) {
-		if r.works(number) {
-			return true
-		}
-	}
-	return false
-}
-
-// lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
-func (r *rollout) lacksProof(step steps.Step) bool {
-	isDecisive := step.IsCanary || step.Last()
-	replacesTasks := step.Target() > 0 && !r.deploy.rec.IsInPlace()
-	return isDecisive && replacesTasks && !r.hasReadyInstance(step)
-}
-
-func (ro *rollouts) describeLackOfProof(r *rollout, step steps.Step) string {
-	first := slices.Collect(r.instancesOf(step))[0]
-	cause := lastFailure(r, first)
-	if !r.isOutOfRetries(first) || r.rec.Skipped[first] {
-		cause = ro.describeBlocked(r.job, []uint32{first})
-	}
-	switch {
-	case step.IsCanary:
-		return step.Label() + ": no canary is ready: " + cause
-	case r.isBlueGreen():
-		return "no instance of the new set is ready: " + cause
-	}
-	return "no instance of the new version is ready: " + cause
+// works reports whether an instance is ready on the version that it moves to, and no sidecar has failed it.
+func (r *jobRollout) works(number uint32) bool {
+	_, hasFailed := r.rec.SidecarFailures[number]
+	return r.job.isReadyOn(number, r.goal().version()) && !hasFailed
 }
 
 // wasScaledByUser reports whether a user has scaled the service since it began to leave a version that has worked.
-func (r *rollout) wasScaledByUser() bool {
+func (r *jobRollout) wasScaledByUser() bool {
 	j, before := r.job.rec, r.rec.ScaleBefore
 	isNewVersion := r.fallback() != nil && !r.fallback().runsLike(r.deploy) && !r.deploy.rec.IsInPlace()
 	if before == nil || !isNewVersion {
@@ -56,31 +27,20 @@ func (r *rollout) wasScaledByUser() bool {
 	return j.PermanentScales != before.PermanentScales || j.TimedScales != before.TimedScales
 }
 
-// succeed ends a deploy whose last step is complete. A blue-green deploy switches the
-// endpoints in this entry, and keeps its old set for a while.
-func (ro *rollouts) succeed(r *rollout, n int) {
+// succeed ends a deploy whose last step is complete. A blue-green deploy may keep its old set for a while.
+func (ro *rollouts) succeed(r *jobRollout) {
 	j, d := r.job, r.deploy
-	reason := r.describeTolerated(n)
-	for _, note := range []string{
-		ro.coverageNote(r), r.lostAgentsNote(), r.barredHostsNote(), ro.capacityNote(r, n), ro.damageNote(r),
-	} {
-		if note != "" {
-			reason = strings.TrimPrefix(reason+"; "+note, "; ")
-		}
+	notes := []string{r.describeTolerated(), ro.coverageNote(r), r.lostAgentsNote(), r.barredHostsNote(),
+		ro.capacityNote(r, int(j.rec.Instances)), ro.damageNote(r)}
+	if r.isRollback() {
+		notes = append(notes, ro.leaveBehind(r))
 	}
-	ro.editJob(j).Stable = d.rec.Number
-	if r.isBlueGreen() {
-		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
-		ro.endSwitch(j)
-	}
-	ro.settleThrough(j, d.class.version())
-	if !r.isBlueGreen() || *r.policy.Keep == 0 {
+	reason := strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
+	ro.makeStable(r)
+	if r.rec.Phase != phaseKeeping {
 		ro.endDeploy(j, d, deploySucceeded, reason)
 		return
 	}
-	rec := ro.editRollout(r)
-	rec.KeepUntil = ro.now + r.policy.Keep.Millis()
-	ro.setPhase(r, phaseKeeping)
 	ro.emitDeploy(j, d, "deploy.switched",
 		fmt.Sprintf("the endpoints point to deploy %d; deploy %d keeps running for %s",
 			d.rec.Number, r.rec.Back, *r.policy.Keep))
@@ -88,13 +48,29 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 	ro.touch(j)
 }
 
-// describeTolerated names the instances among n that a successful deploy has given up on; "" if there are none.
-func (r *rollout) describeTolerated(n int) string {
+// makeStable commits all instances to a deploy. A blue-green deploy switches the endpoints in this entry.
+func (ro *rollouts) makeStable(r *jobRollout) {
+	j, d := r.job, r.deploy
+	ro.editJob(j).Stable = d.rec.Number
+	if r.isBlueGreen() {
+		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
+		ro.endSwitch(j)
+	}
+	settled := d.class.version()
+	if d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK { // one that is repeated has an earlier version
+		settled = reconcile.Version(d.rec.Number)
+	}
+	ro.settleThrough(j, settled)
+}
+
+// describeTolerated names the instances that a successful deploy has given up on; "" if there are none.
+func (r *jobRollout) describeTolerated() string {
 	var notes []string
 	tolerated := 0
-	for position := range n {
+	for position := range int(r.job.rec.Instances) {
 		number := r.job.rec.InstanceAt(position)
-		if !r.isOutOfRetries(number) || r.rec.Skipped[number] || r.works(number) {
+		isNamedElsewhere := r.rec.Skipped[number] && !r.job.isRollingBack()
+		if !r.isOutOfRetries(number) || isNamedElsewhere || r.works(number) {
 			continue
 		}
 		if tolerated++; tolerated <= maxNamedInstances {
@@ -108,16 +84,19 @@ func (r *rollout) describeTolerated(n int) string {
 }
 
 // toleranceNote describes an instance that a successful deploy has given up on.
-func (r *rollout) toleranceNote(number uint32) string {
+func (r *jobRollout) toleranceNote(number uint32) string {
+	if r.rec.Skipped[number] {
+		return fmt.Sprintf("instance %d is not ready, which is tolerated", number)
+	}
 	note := fmt.Sprintf("instance %d keeps failing, which is tolerated: %s", number, lastFailure(r, number))
-	if old := r.job.slot(number).onOtherVersion(r.deploy.class.version()); old != nil && !r.isBlueGreen() {
+	if old := r.job.slot(number).onOtherVersion(r.goal().version()); old != nil && !r.isBlueGreen() {
 		note += fmt.Sprintf("; it still runs deploy %d", old.rec.Deploy)
 	}
 	return note
 }
 
 // capacityNote describes the instances that a deploy has not waited for, for lack of capacity; "" if there are none.
-func (ro *rollouts) capacityNote(r *rollout, n int) string {
+func (ro *rollouts) capacityNote(r *jobRollout, n int) string {
 	missing := 0
 	for i := range n {
 		if ro.isBeyondCapacity(r, r.job.rec.InstanceAt(i)) {

@@ -40,6 +40,8 @@ func TestDeploy_WaitsForAGracePeriodButNoLonger(t *testing.T) {
 	c.run(100)
 	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
 	c.run(40)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State, "the stopwatch has stood during the grace period")
+	c.run(30)
 	require.Equal(t, deployRollingBack, c.latestOf(frontend).State)
 }
 
@@ -146,7 +148,7 @@ func TestDeploy_ALostAgentHoldsUpOnlyWhatNeedsIt(t *testing.T) {
 	c.must(RollBack{Job: frontend})
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
 	require.Contains(t, c.latestOf(frontend).Reason,
-		"are back on deploy 1, except where an agent prevents that: instance 2 is away")
+		"are back on deploy 1, with exceptions: instance 2 is away")
 
 	c.must(c.service(frontend, 17, manualCanary, never)) // it fits on no agent
 	c.run(20)

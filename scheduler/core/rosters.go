@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 )
 
 // roster tracks which agents have the instances of a per-agent service. Job.vacant and Job.instances say which slots
@@ -230,10 +231,7 @@ func (rs *rosters) forgetFailures(j *job, members []bool) {
 		}
 		rs.recordBarredHost(r, j.slots[i])
 		if r.rec.Failures[instance] > 0 || r.rec.Skipped[instance] {
-			rec := rs.editRollout(r)
-			delete(rec.Failures, instance)
-			delete(rec.SidecarFailures, instance)
-			delete(rec.Skipped, instance)
+			rollout.ForgetInstance(rs.editRollout(r), instance)
 		}
 	}
 }

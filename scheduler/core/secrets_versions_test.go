@@ -87,13 +87,13 @@ func TestRollBack_UndoesASecretForGood(t *testing.T) {
 	w.requireRuns("three", 1)
 }
 
-func TestRollBack_ToARevokedSecretLeavesTheNewOne(t *testing.T) {
+func TestRollBack_ToARevokedSecretIsLeftByName(t *testing.T) {
 	w := newRotationWorld(t)
 	w.rotate()
 	w.succeed()
 	w.must(RollBack{Job: rotatedJob, To: 2})
 	w.timeOut()
-	w.must(Bounce{Job: rotatedJob})
+	w.must(RollBack{Job: rotatedJob, To: 3})
 	w.requireRuns("two", 2)
 }
 

@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
@@ -69,8 +68,6 @@ func (sv *services) applyStart(j *job, start reconcile.Start) {
 
 func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	t := sv.taskByID[stop.Task]
-	// A stop that was held until just before the deadline leaves its successor the time to start.
-	wasHeld := stop.Cause.IsUpdate() && t.rec.Ready && t.job.rec.StopWait != ""
 	sv.editTask(t).Successor = uint32(stop.Successor)
 	mayStillGetRequests := stop.Cause == reconcile.Yields && t.isWithheld() // the switch may be recent
 	hasTimeToDrain := stop.Cause.IsUnhurried() || mayStillGetRequests
@@ -86,14 +83,9 @@ func (sv *services) applyStop(stop reconcile.Stop, reason string) {
 	if stop.Cause == reconcile.MoveCancelled {
 		sv.cancelReplace(sv.taskByID[stop.Other])
 	}
-	// The deploy waits for this instance again, which is not its fault.
-	isSetback := stop.Cause == reconcile.Marked && t.draining && t.class.version() == t.job.target().class.version()
-	if r := t.job.inProgress(); r != nil && (isSetback || wasHeld) && !r.rec.IsBefore() {
-		sv.editRollout(r).ProgressAt = sv.now
-	}
 }
 
-// applyWait records why a marked task stays, and notes the first refused stop for Job.stop_wait.
+// applyWait records why a marked task stays, and notes the first refused stop for Job.wait.
 func (sv *services) applyWait(wait reconcile.Wait) {
 	t := sv.taskByID[wait.Task]
 	j, text := t.job, validText(cmp.Or(wait.Obstacle, string(wait.Reason)))
@@ -103,8 +95,8 @@ func (sv *services) applyWait(wait reconcile.Wait) {
 	case reconcile.ForVerdict:
 		return // the last reason stands
 	case reconcile.ForAvailability:
-		if j.stopWait == "" {
-			j.stopWait = describeRefusal(t, text) + sv.unavailableNote(j)
+		if j.wait == nil {
+			j.wait = refusal(waitBudget, t, text+sv.unavailableNote(j))
 		}
 		if len(sv.absent) > 0 {
 			sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
@@ -112,30 +104,30 @@ func (sv *services) applyWait(wait reconcile.Wait) {
 	case reconcile.ForRemaining:
 		sv.noteStandIn(t)
 	case reconcile.ForRoom:
-		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
-		j.awaitsRoom = true
+		j.wait = cmp.Or(j.wait, refusal(waitRoom, t, text))
 	case reconcile.ForPlacement:
-		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
+		j.wait = cmp.Or(j.wait, refusal(waitObstacle, t, text))
 	}
 	if wait.IsForMark && t.rec.GetReplaceWait() != text {
 		sv.editTask(t).ReplaceWait = record.Optional(text)
 	}
 }
 
-func describeRefusal(t *task, obstacle string) string {
-	return fmt.Sprintf("instance %d keeps its old task: %s", t.rec.Instance, obstacle)
+// refusal returns the wait of a task that may not stop.
+func refusal(kind record.WaitKind, t *task, obstacle string) *record.Wait {
+	return &record.Wait{Kind: kind, Instance: t.rec.Instance, Detail: obstacle}
 }
 
 // recordStopWait records what applyWait has noted since the last call.
 func (sv *services) recordStopWait(j *job) {
-	if j.rec.StopWait != j.stopWait {
+	if !j.rec.Wait.Equal(j.wait) {
 		rec := sv.editJob(j)
-		if rec.StopWait == "" {
+		if rec.Wait == nil {
 			rec.StopWaitSince = sv.now
 		}
-		rec.StopWait = j.stopWait
+		rec.Wait = j.wait
 	}
-	j.stopWait, j.awaitsRoom = "", false
+	j.wait = nil
 }
 
 // markForRestart marks a task for a replacement that only a user can cancel.

@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // phase is what a service should run in the current phase of its deploy, or without one. It is only data: package
@@ -83,7 +84,7 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		}
 	case (goal.Turn == reconcile.Now || hasBegun) && !r.isUnprovenFor(s):
 		// The version that has served restarts, since the new one may never become ready.
-		if old := state.BeforeItsTurn(j.stableVersion()); old == state.Served && !r.beganPaused() {
+		if old := state.BeforeItsTurn(j.baseVersion(s)); old == state.Served && !r.beganPaused() {
 			goal.Current = j.ifRestartable(old)
 		} else if s.onVersion(old) != nil && sv.isTooLarge(p) {
 			goal.Current = old
@@ -107,13 +108,14 @@ func (sv *services) isTooLarge(p *phase) bool {
 
 // hasLostTurn reports whether a deploy no longer tries its version beside the old task of an instance: it tolerates the
 // instance's failures, or a broken instance has become the canary in its place.
-func (r *rollout) hasLostTurn(p *phase, position int) bool {
+func (r *jobRollout) hasLostTurn(p *phase, position int) bool {
 	number := r.job.rec.InstanceAt(position)
 	s := r.job.slot(number)
-	if p.next == nil || p.isRollback || s.ready(p.next.version()) != nil {
+	if p.next == nil || s.ready(p.next.version()) != nil {
 		return false
 	}
-	if p.toleratesFailures && r.isOutOfRetries(number) && !r.rec.Skipped[number] {
+	awaitsOwnAgent := r.rec.Skipped[number] && (!r.isRollback() || s.blockedByAgent() != nil)
+	if p.toleratesFailures && r.isOutOfRetries(number) && !awaitsOwnAgent {
 		return true
 	}
 	t := s.onVersion(p.next.version())
@@ -134,7 +136,7 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
 	case target.rec.State == deploySuperseded:
-		if old := state.BeforeItsTurn(j.stableVersion()); s.onVersion(old) != nil {
+		if old := state.BeforeItsTurn(j.baseVersion(s)); s.onVersion(old) != nil {
 			goal.Current = old
 		} else {
 			goal.Current = j.ifRestartable(old)
@@ -143,8 +145,10 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 		goal.Current = other.class.version()
 	case s.newest() != nil && state.InRollback() != reconcile.None: // a failed rollback has left its task
 		goal.Current = j.ifRestartable(state.InRollback())
+	case target.isStoppedRollback(), j.hasFailedRollback() && state.Served > j.settled().Through:
+		goal.Current = j.ifRestartable(state.AfterStoppedRollback(target.class.version(), j.baseVersion(s)))
 	default:
-		goal.Current = j.ifRestartable(state.WithoutDeploy(target.class.version(), j.stableVersion()))
+		goal.Current = j.ifRestartable(state.WithoutDeploy(target.class.version(), j.baseVersion(s)))
 	}
 	goal.Current = cmp.Or(goal.Current, target.class.version())
 	return goal
@@ -156,6 +160,17 @@ func (j *job) stableVersion() reconcile.Version {
 		return stable.class.version()
 	}
 	return reconcile.None
+}
+
+// baseVersion returns the version for an instance that remembers no other. That is the stable one. But once a rollback
+// has begun to leave that, it is only for instances that have served it, or may find its data.
+func (j *job) baseVersion(s *slot) reconcile.Version {
+	if d := j.unfinishedRollback(); d != nil && d.rec.State.Terminal() {
+		if s.state().Served != j.stableVersion() && !d.class.isStateful() {
+			return d.class.version()
+		}
+	}
+	return j.stableVersion()
 }
 
 // hasFailedRollback reports whether the last deploy may have ended halfway back to the job's target.
@@ -171,7 +186,7 @@ func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 	if s.agent == "" && isNew && r.adds(position) {
 		return nil
 	}
-	old := j.classOf(s.state().BeforeItsTurn(j.stableVersion()))
+	old := j.classOf(s.state().BeforeItsTurn(j.baseVersion(s)))
 	if old == nil {
 		old = cmp.Or(j.deploy(r.deploy.rec.From), r.deploy).class
 	}
@@ -187,7 +202,7 @@ func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 }
 
 // adds reports whether the deploy itself has added the instance at a position, and not a scale.
-func (r *rollout) adds(position int) bool {
+func (r *jobRollout) adds(position int) bool {
 	spec := r.deploy.class.spec
 	setsCount := (r.rec.InstancesChanged || spec.Autoscale != nil) && !r.job.hasTimed(timedScale)
 	return setsCount && int(r.rec.InstancesBefore) <= position && position < spec.InitialInstances()
@@ -195,7 +210,7 @@ func (r *rollout) adds(position int) bool {
 
 // isUnprovenFor reports whether an instance has joined a deploy whose version is not ready anywhere yet. It starts on
 // the old version, or a scale would add nothing that serves.
-func (r *rollout) isUnprovenFor(s *slot) bool {
+func (r *jobRollout) isUnprovenFor(s *slot) bool {
 	back, began := r.fallback(), r.deploy.rec.CreatedAt
 	if r.rec.HasBeenReady || back == nil || r.beganPaused() || back.class.spec.PerAgent != r.job.isPerAgent() {
 		return false
@@ -204,7 +219,13 @@ func (r *rollout) isUnprovenFor(s *slot) bool {
 	return s.state().Served == reconcile.None && !slices.ContainsFunc(s.live, wasThereAtStart)
 }
 
-func (r *rollout) beganPaused() bool { return r.rec.FromPause || r.rec.Resumed }
+func (r *jobRollout) beganPaused() bool { return r.rec.FromPause || r.rec.Resumed }
+
+// isStoppedRollback reports whether the job's target is a rollback that has ended halfway.
+func (d *deploy) isStoppedRollback() bool {
+	hasStopped := d.rec.State == deployFailed || d.rec.State == deployCancelled
+	return hasStopped && d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
+}
 
 func (d *deploy) isUndone() bool {
 	return d.rec.State == deployRolledBack || d.rec.State == deployCancelled

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 )
 
 // This file turns what happens to the tasks and deploys of a service into the events of its instances.
@@ -52,7 +53,7 @@ func (s *state) recordInstanceReady(t *task) {
 	// That is progress even ahead of the instance's step, which does not count it.
 	hasMoved := j.slot(number).record() != nil && j.slot(number).record().Served != t.class.generation
 	if hasMoved && t.countsForDeploy() {
-		s.editRollout(j.rollout).ProgressAt = s.now
+		rollout.NoteProgress(s.editRollout(j.rollout), s.now)
 	}
 	s.resetInstance(j, number)
 	if len(t.class.spec.Sidecars) > 0 {
@@ -126,7 +127,8 @@ func (t *task) exit() instance.Exit {
 // moved, or its replacement has been tried and is not ready. After any other end, the instance rolls back.
 func (t *task) awaitsRollback() bool {
 	j := t.job
-	isRolledBack := t.class.generation > j.rec.SettledThrough && (j.isRollingBack() || j.hasFailedRollback())
+	isLater := j.target().rec.State == deploySucceeded && t.class.version() > j.target().class.version()
+	isRolledBack := t.class.generation > j.rec.SettledThrough && (j.isRollingBack() || isLater)
 	if !isRolledBack {
 		return false
 	}

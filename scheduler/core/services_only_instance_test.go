@@ -28,7 +28,7 @@ func TestOnlyInstance_WaitsForRoomUntilTheDeadline(t *testing.T) {
 			old := c.ready(frontend)[0].Id
 			c.submit(op(c))
 			c.run(60)
-			require.Contains(t, c.jobRecord(frontend).StopWait, "set update.max_unavailable to 1")
+			require.Contains(t, c.jobRecord(frontend).Wait.Describe(), "set update.max_unavailable to 1")
 
 			c.run(90)
 			d := c.latestOf(frontend)

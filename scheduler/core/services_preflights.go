@@ -60,12 +60,12 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 		obstacle := fmt.Sprintf("its new task could not take over: %s. To stop the old task anyway, run `%s`",
 			problem, uncheckCommand(old, next))
 		if failsAtDeadline := isDeployAtFault && j.rollout != nil; !failsAtDeadline {
-			j.dependencyWait = cmp.Or(j.dependencyWait, describeRefusal(old, obstacle))
+			j.dependency = cmp.Or(j.dependency, refusal(waitObstacle, old, obstacle))
 		}
 		return reconcile.Verdict{Obstacle: obstacle}
 	}
 	if !works { // a new leader keeps the reason until it has a result
-		j.dependencyWait = cmp.Or(j.dependencyWait, j.rec.DependencyWait)
+		j.dependency = cmp.Or(j.dependency, j.rec.Dependency)
 	}
 	return reconcile.Verdict{IsDeferred: !works}
 }
@@ -107,15 +107,11 @@ func (s *state) runPreflights(stop preflight.Stop, next *class) preflight.Verdic
 	return verdict
 }
 
-// recordDependencyWait records which other system holds a job up. A deploy's deadline starts over when the wait ends.
+// recordDependencyWait records which other system holds a job up.
 func (ro *rollouts) recordDependencyWait(j *job) {
-	wait := cmp.Or(j.dependencyWait, ro.describeRollbackOutage(j), ro.describePreemptionWait(j))
-	j.dependencyWait = ""
-	if wait == j.rec.DependencyWait {
-		return
-	}
-	ro.editJob(j).DependencyWait = wait
-	if r := j.inProgress(); r != nil && wait == "" && (r.isRollback() || !ro.hasFailingTask(j)) {
-		ro.restartDeadline(r)
+	wait := cmp.Or(j.dependency, ro.findRollbackOutage(j), ro.findPreemptionWait(j))
+	j.dependency = nil
+	if !wait.Equal(j.rec.Dependency) {
+		ro.editJob(j).Dependency = wait
 	}
 }

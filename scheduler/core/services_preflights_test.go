@@ -107,13 +107,13 @@ func TestPreflight_NothingIsPreemptedForATaskThatCouldNotStart(t *testing.T) {
 		c.elapse(3)
 		require.Len(t, c.ready(develFiller), 1, kind)
 		const reason = "task preempts nothing, since it could not start: the registry is down"
-		require.Equal(t, reason, c.jobRecord(frontend).DependencyWait)
+		require.Equal(t, reason, c.jobRecord(frontend).Dependency.Describe())
 		require.Contains(t, c.core.Observe().Pending[frontend][0].Summary, reason)
 
 		c.result.Failures = nil
 		c.elapse(1)
 		require.Empty(t, c.ready(develFiller), kind)
-		require.Empty(t, c.jobRecord(frontend).DependencyWait)
+		require.Empty(t, c.jobRecord(frontend).Dependency.Describe())
 	}
 }
 
@@ -228,10 +228,10 @@ func TestPreflight_ADrainNamesAnImageThatIsGone(t *testing.T) {
 	c.result.Failures = []preflight.Failure{{Problem: "no such image", IsFault: true}}
 	c.submit(HoldAgents{Hosts: []string{c.ready(frontend)[0].Host}, Drain: true})
 	c.elapse(2)
-	require.Contains(t, c.jobRecord(frontend).DependencyWait, "no such image")
+	require.Contains(t, c.jobRecord(frontend).Dependency.Describe(), "no such image")
 }
 
-func TestRollback_IsUndoneIfTheLoadBalancerRejectsItsPath(t *testing.T) {
+func TestRollback_StopsIfTheLoadBalancerRejectsItsPath(t *testing.T) {
 	agents := newStorageCluster(t, 1)
 	c := withOtherSystems(agents.cluster)
 	for i, balancer := range []string{behindBalancer, strings.Replace(behindBalancer, "/shop", "/new", 1)} {
@@ -242,8 +242,8 @@ func TestRollback_IsUndoneIfTheLoadBalancerRejectsItsPath(t *testing.T) {
 	c.submit(RollBack{Job: frontend})
 	agents.run(40)
 	c.elapse(30)
-	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
-	require.Equal(t, []uint32{2}, c.servedDeploys(frontend))
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	require.Contains(t, c.latestOf(frontend).Reason, "its load balancer did not register it")
 }
 
 func TestRollback_DoesNotGatherInstancesOnTheAgentWithTheCache(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // maxPacedInstances limits the empty or surplus instances in a snapshot. It is more than a step's pace allows.
@@ -117,9 +116,7 @@ type settledTest struct {
 }
 
 func (sv *services) settledTest(j *job, p *phase) settledTest {
-	target := j.target().rec
-	isFailedRollback := target.State == deployFailed && target.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
-	hasLeftovers := target.State == deploySuperseded || isFailedRollback || j.hasFailedRollback()
+	hasLeftovers := j.target().rec.State == deploySuperseded || j.target().isStoppedRollback() || j.hasFailedRollback()
 	return settledTest{phase: p, hasWithheldSet: j.hasWithheldSet(),
 		startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
 		stoppingStays: len(sv.absent) == 0}
@@ -231,14 +228,18 @@ func (s *slot) isLeftover(t *task) bool {
 }
 
 // isGivenUp reports whether an instance is down, and an update goes on without it.
-func (sv *services) isGivenUp(r *rollout, p *phase, number uint32) bool {
+func (sv *services) isGivenUp(r *jobRollout, p *phase, number uint32) bool {
 	s := r.job.slot(number)
+	if r.isRollback() { // those that it has taken down use its budget
+		isHopeless := r.isOutOfRetries(number) || sv.isStranded(s)
+		return isHopeless && s.agent == "" && r.wasDown(s) || sv.isUnplaced(r, s)
+	}
 	isTolerated := p.toleratesFailures && r.isOutOfRetries(number) && s.agent == "" && s.serving() == nil
 	return isTolerated || sv.isUnplaced(r, s)
 }
 
 // isUnplaced reports whether an instance has had no capacity since a deploy began.
-func (sv *services) isUnplaced(r *rollout, s *slot) bool {
+func (sv *services) isUnplaced(r *jobRollout, s *slot) bool {
 	t := s.newest()
 	if t == nil || t.launched() || s.agent != "" || sv.placer.PinOf(t) != "" {
 		return false

@@ -92,8 +92,8 @@ func (sv *services) hasScanBudget(j *job) bool {
 	switch {
 	case sv.placer.Visits < sv.scanLimit:
 		return true
-	case j.stopWait == "": // otherwise it has had its turn
-		j.stopWait = j.rec.StopWait
+	case j.wait == nil: // otherwise it has had its turn
+		j.wait = j.rec.Wait
 		sv.touchAt(j, sv.now+sharedPassInterval)
 	}
 	return false

@@ -39,11 +39,11 @@ func TestStopFirst_KeepsATaskWhoseReplacementCannotStart(t *testing.T) {
 			c.must(c.service(database, 1, test.before))
 			serving := c.ready(database)
 			c.must(c.service(database, test.cpus, test.after))
-			require.Contains(t, c.jobRecord(database).StopWait, test.want)
+			require.Contains(t, c.jobRecord(database).Wait.Describe(), test.want)
 			c.run(600)
 			require.Equal(t, serving, c.ready(database))
 			require.Equal(t, deployRolledBack, c.core.jobByKey[database].latest().rec.State)
-			require.Empty(t, c.jobRecord(database).StopWait)
+			require.Empty(t, c.jobRecord(database).Wait.Describe())
 		})
 	}
 }

@@ -1,9 +1,8 @@
 package core
 
 import (
-	"fmt"
-
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // The tasks of instances that a service no longer has are surplus. Some stand in for remaining instances that do not
@@ -72,8 +71,7 @@ func (sv *services) noteStandIn(t *task) {
 	if len(sv.absent) > 0 || !sv.mesos.subscribed {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent or the master returns
 	}
-	if j.stopWait == "" && !sv.snapshot.awaitsList {
-		j.stopWait = fmt.Sprintf("surplus instance %d keeps running, since too few of the remaining instances serve: "+
-			"repair them, or stop it with `perigee kill %s`", t.rec.Instance, t.rec.Id)
+	if j.wait == nil && !sv.snapshot.awaitsList {
+		j.wait = &record.Wait{Kind: waitStandIn, Instance: t.rec.Instance, Detail: t.rec.Id}
 	}
 }

@@ -55,7 +55,7 @@ func TestScaleDown_KeepsSurplusTasksUntilTheRemainingInstancesServe(t *testing.T
 
 			c.repairAll()
 			require.Equal(t, tc.after, c.servingInstances(frontend))
-			require.Empty(t, c.jobRecord(frontend).StopWait)
+			require.Empty(t, c.jobRecord(frontend).Wait.Describe())
 		})
 	}
 }
@@ -67,7 +67,7 @@ func TestScaleDown_KeepsASurplusTaskAfterATemporaryScale(t *testing.T) {
 	c.breakInstance(frontend, 0)
 	c.run(120)
 	require.Equal(t, []uint32{1}, c.servingInstances(frontend))
-	require.Contains(t, c.jobRecord(frontend).StopWait, "surplus instance 1 keeps running")
+	require.Contains(t, c.jobRecord(frontend).Wait.Describe(), "surplus instance 1 keeps running")
 
 	c.crash(c.ready(frontend)[0])
 	require.Empty(t, c.core.jobByKey[frontend].slot(1).live, "it is not restarted")
@@ -200,6 +200,6 @@ func TestStandIn_ThatAPreflightHoldsNamesKill(t *testing.T) {
 	c.submit(ScaleJob{Job: frontend, Instances: 1})
 	c.run(60)
 	rec := c.jobRecord(frontend)
-	require.Contains(t, rec.StopWait+rec.DependencyWait, "perigee kill "+c.ready(frontend)[0].Id)
-	require.NotContains(t, rec.StopWait+rec.DependencyWait, "perigee restart")
+	require.Contains(t, rec.Wait.Describe()+rec.Dependency.Describe(), "perigee kill "+c.ready(frontend)[0].Id)
+	require.NotContains(t, rec.Wait.Describe()+rec.Dependency.Describe(), "perigee restart")
 }

@@ -62,13 +62,13 @@ func TestUnchecked_IsTheWayOutOfEachWait(t *testing.T) {
 					c.elapse(1)
 					require.Equal(t, old.Id, c.ready(frontend)[0].Id)
 					require.Regexp(t, "Vault is sealed.*`"+example.command+" --unchecked`",
-						c.jobRecord(frontend).DependencyWait)
+						c.jobRecord(frontend).Dependency.Describe())
 					c.submit(example.insist(c, old, true))
 				}
 				c.elapse(2)
 				next := c.ready(frontend)[0]
 				require.NotEqual(t, old.Id, next.Id)
-				require.Empty(t, c.jobRecord(frontend).DependencyWait)
+				require.Empty(t, c.jobRecord(frontend).Dependency.Describe())
 
 				c.submit(RestartInstance{Job: frontend})
 				c.elapse(1)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/group"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -122,7 +122,7 @@ func (sv *services) unavailableNote(j *job) string {
 		lacksAgent := !t.launched() || t.rec.State == taskUnreachable
 		isFailing := sv.isCrashLooping(t) || t.rec.CheckFailure() != ""
 		if lacksAgent || isFailing {
-			return validText("; " + sv.describeInstance(r, t.class.version(), instance, "", unexplained))
+			return validText("; " + sv.describeInstance(r, t.class.version(), instance, nil, unexplained))
 		}
 	}
 	return ""
@@ -130,30 +130,16 @@ func (sv *services) unavailableNote(j *job) string {
 
 // describeInstance describes what keeps an instance from serving on a version. explain says why a task is pending.
 func (sv *services) describeInstance(
-	r *rollout, version reconcile.Version, instance uint32, stopWait string, explain func(*task) string,
+	r *jobRollout, version reconcile.Version, instance uint32, wait *record.Wait, explain func(*task) string,
 ) string {
 	s := r.job.slot(instance)
-	inst := steps.Instance{
-		Number:     int(instance),
-		Others:     len(s.live) > 0,
-		StopWait:   stopWait,
-		StopsFirst: r.policy.StopFirst,
-		IsOnly:     r.job.rec.Instances == 1,
-		Pending:    func(rec *record.Task) string { return explain(sv.taskByID[rec.Id]) },
-	}
-	if t := s.onVersion(version); t != nil {
-		inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded
-		if r.job.upstreams != nil {
-			inst.Rejection = r.job.upstreams.rec.Rejection()
-		}
-	}
-	if inst.Others {
-		inst.Old = s.live[0].rec
-	}
-	if t := s.lastOn(version); t != nil {
-		inst.Ended = t.rec
-	}
-	return inst.WaitReason()
+	evidence := sv.evidenceOf(r.job, instance, s.onVersion(version))
+	evidence.Ended = recordOf(s.lastOn(version))
+	return evidence.Describe(rollout.Context{
+		Wait: wait, StopsFirst: r.policy.StopFirst, IsOnly: r.job.rec.Instances == 1,
+		Rejection: r.job.sentUpstreams().Rejection(),
+		Pending:   func(rec *record.Task) string { return explain(sv.taskByID[rec.Id]) },
+	})
 }
 
 // unexplained gives no reason for a pending task. It is for texts that every reconciliation builds and records.

@@ -44,7 +44,7 @@ func (s *state) touchAt(j *job, at int64) {
 func (s *state) touchRollouts() {
 	var keys []string
 	for key, j := range s.jobByKey {
-		if j.rollout != nil || j.isScaling() || j.rec.StopWait != "" {
+		if j.rollout != nil || j.isScaling() || j.rec.Wait != nil {
 			keys = append(keys, key)
 		}
 	}
@@ -108,7 +108,7 @@ func (s *state) editRun(r *run) *record.Run {
 	})
 }
 
-func (s *state) editRollout(r *rollout) *record.Rollout {
+func (s *state) editRollout(r *jobRollout) *record.Rollout {
 	if r.fork(&s.ledger, proto.CloneOf) {
 		s.write(record.RolloutKey(r.job.rec.Key), func() Record {
 			if r.gone {

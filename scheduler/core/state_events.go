@@ -30,6 +30,10 @@ func (s *state) setTaskState(t *task, to record.TaskState, message, reason strin
 		s.noteLoss(rec.Agent, rec.StateAt)
 	}
 	rec.Message, rec.Reason = message, reason
+	awaitsCredentials := to == taskStarting && strings.HasPrefix(message, api.CredentialWaitPrefix) // by the protocol
+	if awaitsCredentials != rec.Waits.GetCredentials() {
+		rec.EditWaits().Credentials = awaitsCredentials
+	}
 	s.missing.add(t, s.now)
 	m := s.scratchTimeline.Moments[0]
 	m.At, m.State, m.Message, m.Reason = s.now, to, message, reason

@@ -76,7 +76,7 @@ func (j *job) usesDeploy(deploy uint32) bool {
 
 // activeRollout returns the rollout of an unfinished deploy that has started to move
 // instances, nil if there is none. Another deploy would interrupt it.
-func (j *job) activeRollout() *rollout {
+func (j *job) activeRollout() *jobRollout {
 	if r := j.inProgress(); r != nil && !r.rec.AwaitsResume {
 		return r
 	}
@@ -90,7 +90,7 @@ func (j *job) awaitsResume(deploy uint32) bool {
 }
 
 // inProgress returns the rollout of an unfinished deploy, nil if there is none.
-func (j *job) inProgress() *rollout {
+func (j *job) inProgress() *jobRollout {
 	if r := j.rollout; r != nil && !r.deploy.rec.State.Terminal() {
 		return r
 	}
@@ -148,13 +148,30 @@ func (j *job) liveInstances(yield func(*record.Task) bool) {
 	}
 }
 
-// stableBefore returns the deploy that instances return to if d fails, 0 if there is
-// none.
+// stableBefore returns the deploy that instances return to if d fails, 0 if there is none. That is never a version
+// which a rollback has begun to leave.
 func (j *job) stableBefore(d *deploy) uint32 {
-	if stable := j.deploy(j.rec.Stable); stable != nil && stable != d {
-		return stable.rec.Number
+	stable := j.deploy(j.rec.Stable)
+	if left := j.unfinishedRollback(); left != nil && d.rec.Kind != record.DeployKind_DEPLOY_KIND_ROLLBACK {
+		stable = j.deploy(left.rec.Of)
+		if stable != nil && stable.rec.State != deploySucceeded {
+			return 0
+		}
 	}
-	return 0
+	if stable == nil || stable == d {
+		return 0
+	}
+	return stable.rec.Number
+}
+
+// unfinishedRollback returns the last deploy of a rollback that the job has followed since its stable one, or nil.
+func (j *job) unfinishedRollback() *deploy {
+	for d := j.target(); d != nil && d.rec.Number > j.rec.Stable; d = j.deploy(d.rec.From) {
+		if d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK {
+			return d
+		}
+	}
+	return nil
 }
 
 // describeMix lists which instances run which deploy: "instances 0 to 3 run deploy 4,

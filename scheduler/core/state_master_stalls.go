@@ -99,15 +99,12 @@ func (s *state) awaitsProgressSince(j *job, at int64) int64 {
 	return s.sinceUnstalled(at, j.throttling.launchedAt)
 }
 
-// deadlineStart returns the time from which the progress deadline of a deploy or rollback counts.
-func (s *state) deadlineStart(r *rollout) int64 { return s.startOf(r.deadline()) }
-
-// deadlineStarts returns deadlineStart for the jobs whose instances are moving.
+// deadlineStarts returns rollout.Clock.CountsFrom for the jobs whose instances are moving.
 func (s *state) deadlineStarts() map[string]int64 {
 	starts := map[string]int64{}
 	for key, j := range s.jobByKey {
 		if j.deploying && j.rollout != nil {
-			starts[key] = s.deadlineStart(j.rollout)
+			starts[key] = s.clockFor(j, j.rollout.savedAt()).CountsFrom
 		}
 	}
 	return starts

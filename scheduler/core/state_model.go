@@ -27,16 +27,15 @@ type job struct {
 
 	team       string
 	stage      string
-	deploys    []*deploy // retained deploys, by number
-	slots      []*slot   // of a service, by instance number
-	stopWait   string    // see services.applyWait
-	awaitsRoom bool      // stopWait is that of the only instance, which stays until its new task has room
-	restartsAt int64     // when an instance last lacked a task that it should have; see isRestartQueued
-	displaced  []uint32  // instances for which places are kept
+	deploys    []*deploy    // retained deploys, by number
+	slots      []*slot      // of a service, by instance number
+	wait       *record.Wait // see services.applyWait
+	restartsAt int64        // when an instance last lacked a task that it should have; see isRestartQueued
+	displaced  []uint32     // instances for which places are kept
 	absent     absentCount
 	summaries  []slotSummary // by instance
 	spareSlots []slot        // allocated, but not yet in slots
-	rollout    *rollout      // of a service; see rollout
+	rollout    *jobRollout   // of a service
 	roster     *roster       // nil unless it is a per-agent service
 	upstreams  *upstreams    // nil while its load balancer has none
 	syncQueued bool          // is in balancers.changed
@@ -65,7 +64,7 @@ type job struct {
 	balance   balance
 	reserved  placement.Charge // a service's reservation in its budget
 
-	dependencyWait string // see services.checkDependencies
+	dependency *record.Wait // see services.checkDependencies
 
 	throttling throttling
 }
@@ -184,9 +183,9 @@ type run struct {
 	bulk  int32    // bytes that count against the limits of unfinished runs; see tenants.addRun
 }
 
-// rollout is the progress of a service's deploy. A job has one while a deploy is in
+// jobRollout is the progress of a service's deploy. A job has one while a deploy is in
 // progress, and while a successful blue-green deploy keeps its old set.
-type rollout struct {
+type jobRollout struct {
 	entry[*record.Rollout]
 	job    *job
 	deploy *deploy

@@ -25,8 +25,6 @@ const (
 	// retained.
 	maxTimeline  = 32 << 10
 	timelineKeep = 50
-	// maxFailures limits the instances whose failures a rollout counts.
-	maxFailures = 40_000
 	// maxRepository limits the record of a Git repository, in bytes.
 	maxRepository = 490 << 10
 )

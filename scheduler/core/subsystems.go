@@ -5,6 +5,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/connection"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -263,6 +264,7 @@ type rollouts struct {
 	tasks     *tasks
 	offers    *offers
 	retention *retention
+	waiting   []rollout.Instance // reused by describe
 }
 
 // balancers keeps load balancers up to date with the instances of services. Instances are not ready until

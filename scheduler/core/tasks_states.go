@@ -66,9 +66,30 @@ const (
 	phaseBaking      = record.RolloutPhase_ROLLOUT_PHASE_BAKING
 	phaseGate        = record.RolloutPhase_ROLLOUT_PHASE_GATE
 	phasePromotion   = record.RolloutPhase_ROLLOUT_PHASE_PROMOTION
+	phaseFinishing   = record.RolloutPhase_ROLLOUT_PHASE_FINISHING
 	phaseBefore      = record.RolloutPhase_ROLLOUT_PHASE_BEFORE
 	phaseKeeping     = record.RolloutPhase_ROLLOUT_PHASE_KEEPING
 	phaseRollingBack = record.RolloutPhase_ROLLOUT_PHASE_RETURNING
+
+	pauseByPerson  = record.RolloutPause_ROLLOUT_PAUSE_BY_PERSON
+	pauseByFailure = record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE
+
+	waitBudget             = record.WaitKind_WAIT_KIND_BUDGET
+	waitRoom               = record.WaitKind_WAIT_KIND_ROOM
+	waitObstacle           = record.WaitKind_WAIT_KIND_OBSTACLE
+	waitStandIn            = record.WaitKind_WAIT_KIND_STAND_IN
+	waitServerSet          = record.WaitKind_WAIT_KIND_SERVER_SET
+	waitBalancerSettings   = record.WaitKind_WAIT_KIND_BALANCER_SETTINGS
+	waitBalancerTraffic    = record.WaitKind_WAIT_KIND_BALANCER_TRAFFIC
+	waitNoMaster           = record.WaitKind_WAIT_KIND_NO_MASTER
+	waitUnconfirmed        = record.WaitKind_WAIT_KIND_UNCONFIRMED
+	waitSurplusStopping    = record.WaitKind_WAIT_KIND_SURPLUS_STOPPING
+	waitSurplusUnconfirmed = record.WaitKind_WAIT_KIND_SURPLUS_UNCONFIRMED
+	waitSurplusServing     = record.WaitKind_WAIT_KIND_SURPLUS_SERVING
+	waitAnnouncement       = record.WaitKind_WAIT_KIND_ANNOUNCEMENT
+	waitCredentials        = record.WaitKind_WAIT_KIND_CREDENTIALS
+	waitBalancerProblem    = record.WaitKind_WAIT_KIND_BALANCER_PROBLEM
+	waitPreemption         = record.WaitKind_WAIT_KIND_PREEMPTION
 )
 
 // Short names of the timed actions.

@@ -30,7 +30,7 @@ func (ts *tasks) checkLoss(t *task) (agent string, isSpared bool) {
 	if t.job.isPerAgent() { // it has no replacement
 		r := t.job.rollout
 		// A deploy stops an old per-agent task when its turn comes, but it would wait for a new one.
-		holdsUpDeploy := r != nil && !r.rec.Paused && t.class.version() == t.job.target().class.version()
+		holdsUpDeploy := r != nil && !r.rec.IsPaused() && t.class.version() == t.job.target().class.version()
 		return "", !holdsUpDeploy && !t.draining
 	}
 	replacement := t.job.slot(t.rec.Instance).newest()

@@ -116,7 +116,7 @@ func (vs *volumes) compare(set *volumeSet) {
 			vs.adopt(vs.census.byID[id])
 		}
 	}
-	if j := vs.jobByKey[set.key]; j != nil && j.rec.StopWait != "" {
+	if j := vs.jobByKey[set.key]; j != nil && j.rec.Wait != nil {
 		vs.touch(j)
 	}
 }

@@ -26,7 +26,7 @@ func (vs *volumes) tryReturn(j *job, v *volume) {
 		vs.editVolume(v).Orphaned = ""
 	}
 	vs.updateResident(v, cl) // the next instance has to see it
-	if j.rec.StopWait != "" {
+	if j.rec.Wait != nil {
 		vs.touch(j)
 	}
 }

@@ -33,9 +33,9 @@ func (c *deployCollector) Collect(out chan<- prometheus.Metric) {
 
 func rolloutState(j *record.Job, r *record.Rollout) string {
 	switch {
-	case r.Paused, j.GetPaused():
+	case r.IsPaused(), j.GetPaused():
 		return "paused"
-	case r.Phase == record.RolloutPhase_ROLLOUT_PHASE_MOVING:
+	case r.Phase == record.RolloutPhase_ROLLOUT_PHASE_MOVING, r.Phase == record.RolloutPhase_ROLLOUT_PHASE_FINISHING:
 		return "moving"
 	case r.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
 		return "keeping"

@@ -14,6 +14,6 @@ func TestRolloutState(t *testing.T) {
 	const moving, gate = record.RolloutPhase_ROLLOUT_PHASE_MOVING, record.RolloutPhase_ROLLOUT_PHASE_GATE
 	require.Equal(t, "moving", rolloutState(&record.Job{}, &record.Rollout{Phase: moving}))
 	require.Equal(t, "waiting", rolloutState(&record.Job{}, &record.Rollout{Phase: gate}))
-	require.Equal(t, "paused", rolloutState(&record.Job{}, &record.Rollout{Phase: moving, Paused: true}))
+	require.Equal(t, "paused", rolloutState(&record.Job{}, &record.Rollout{Phase: moving, Pause: 1}))
 	require.Equal(t, "paused", rolloutState(&record.Job{Paused: true}, &record.Rollout{Phase: moving}))
 }

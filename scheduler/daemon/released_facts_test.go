@@ -104,6 +104,10 @@ func factsOf(t *testing.T, responses map[string]any) facts {
 // releasedFacts returns the facts that the release has reported, in today's terms.
 func (r *releasedState) releasedFacts() facts {
 	all := factsOf(r.T, r.Responses)
+	// With persistent volumes, update.on_failure has no default, since setting it is a decision.
+	maps.DeleteFunc(all, func(name string, _ any) bool {
+		return strings.Contains(name, "store/prod/db") && strings.HasSuffix(name, ".spec.update.on_failure")
+	})
 	if r.release != "19a368b" {
 		return all
 	}

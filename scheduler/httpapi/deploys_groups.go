@@ -81,7 +81,7 @@ func (s *handlerDeps) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 	for i, m := range g.Members {
 		j := v.Job(m.Job)
 		hasLaterDeploy := v.Deploy(m.Job, j.GetDeploy()).GetCreatedAt() > g.CreatedAt
-		hasLaterScaling := g.EndedAt != 0 && j.GetScaling().GetProgressAt() > g.EndedAt
+		hasLaterScaling := g.EndedAt != 0 && j.GetScaling().GetCreatedAt() > g.EndedAt
 		if m.Began && m.Deploy == 0 && !hasLaterDeploy && !hasLaterScaling {
 			unchanged = append(unchanged, m.Job)
 		}

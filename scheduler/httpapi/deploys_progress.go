@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/staleness"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
+	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -80,7 +81,8 @@ type liveRollout struct {
 	rec         *record.Rollout
 	policy      *steps.Policy
 	step        steps.Step
-	members     steps.Members // of the step
+	phase       record.RolloutPhase // for users
+	members     steps.Members       // of the step
 	gen         uint32
 	rollbackGen uint32 // the generation that instances roll back to; 0 if none
 	slots       []slot
@@ -100,6 +102,7 @@ type slot struct {
 func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record.Rollout, spec *api.Spec) *liveRollout {
 	g := &liveRollout{v: v, job: r, rec: rec, policy: steps.PolicyOf(spec, d, rec), gen: d.TaskGeneration()}
 	g.step = g.policy.Step(rec.Step, int(r.Instances))
+	g.phase = rollout.ShownPhase(rec, g.step)
 	g.members = steps.MembersOf(r, rec, g.step)
 	g.mesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	described := service.Describe(v, r)
@@ -129,13 +132,13 @@ func (g *liveRollout) wantedGen() uint32 {
 }
 
 func (g *liveRollout) isRollingBack() bool {
-	return g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_RETURNING
+	return g.phase == record.RolloutPhase_ROLLOUT_PHASE_RETURNING
 }
 
 // isStable reports whether an instance needs no further work in the current deploy step.
 func (g *liveRollout) isStable(i int) bool {
 	if g.isRollingBack() {
-		return g.slots[i].rollbackRoute.IsReady
+		return g.slots[i].rollbackRoute.IsReady || g.policy.IsExcused(g.rec, g.job.InstanceAt(i))
 	}
 	return !g.members.Has(i) || g.slots[i].route.IsReady || g.policy.IsExcused(g.rec, g.job.InstanceAt(i))
 }
@@ -145,9 +148,9 @@ func (g *liveRollout) toAPI() *api.Rollout {
 	rec, step := g.rec, g.step
 	held := g.policy.Held(rec, g.job.Paused)
 	out := &api.Rollout{
-		Phase: api.RolloutPhase(enumName(phases, int32(rec.Phase))), Strategy: g.policy.Strategy,
+		Phase: api.RolloutPhase(enumName(phases, int32(g.phase))), Strategy: g.policy.Strategy,
 		Step: step.Index + 1, Steps: len(step.Targets), StepName: step.Name, Target: step.Target(),
-		Held: held, Paused: rec.Paused, Pause: rec.PauseReason, Failed: steps.PausedByFailure(rec),
+		Held: held, Paused: rec.IsPaused(), Pause: rec.PauseReason, Failed: steps.PausedByFailure(rec),
 		Back: rec.Back, Cause: rec.Cause,
 	}
 	if held != "" {
@@ -156,17 +159,7 @@ func (g *liveRollout) toAPI() *api.Rollout {
 		out.Waits, out.Routine = g.waitReason(), g.isRoutine()
 		out.Until, out.PulseUntil = record.OptionalTime(g.policy.Until(rec, step)),
 			record.OptionalTime(g.policy.PulseUntil(rec, g.timeoutStart()))
-		seesProgress := rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || !g.v.Leads || g.v.Observed.Subscribed
-		if g.mesosAwaySince != nil && g.needsMesos() {
-			out.Waits = staleness.MesosAway(*g.mesosAwaySince) + "; update.deadline does not run meanwhile"
-			out.Routine = false
-		} else if rec.AwaitsAgent {
-			out.Waits += "; update.deadline does not run until the lost agent is back, or its instance is replaced"
-			out.Routine = false
-		} else if seesProgress && g.job.DependencyWait == "" {
-			start := max(g.deadlineStart(), g.v.Observed.DeadlineStarts[rec.Job])
-			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, start))
-		}
+		g.addDeadline(out)
 	}
 	if rec.IsBefore() {
 		return out
@@ -187,24 +180,39 @@ func (g *liveRollout) timeoutStart() int64 {
 	return g.v.Leader().GetElectedAt()
 }
 
-// deadlineStart is like timeoutStart, but includes the time that earlier leaders have waited for progress.
-func (g *liveRollout) deadlineStart() int64 {
-	start := g.timeoutStart()
-	if g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE {
-		return start
+// addDeadline adds when the deploy fails, or else why its stopwatch does not run.
+func (g *liveRollout) addDeadline(out *api.Rollout) {
+	step := g.step
+	if g.isRollingBack() {
+		step = steps.Step{}
 	}
-	return start - steps.CarriedOver(g.rec.Stopwatch, steps.LastProgress(g.rec), start, g.policy.Deadline.Millis())
+	deadline := rollout.DeadlineOf(g.rec, g.policy, step)
+	isRunning := deadline.StoppedBy() == rollout.None && (!g.v.Leads || g.v.Observed.Subscribed)
+	switch stop := rollout.DescribeStop(deadline.StoppedBy()); {
+	case g.mesosAwaySince != nil && g.needsMesos():
+		out.Waits = staleness.MesosAway(*g.mesosAwaySince) + "; update.deadline does not run meanwhile"
+		out.Routine = false
+	case stop != "":
+		out.Waits += "; " + stop
+		out.Routine = false
+	case isRunning && rollout.HasDeadline(g.rec) && !g.rec.IsBefore():
+		since := g.timeoutStart()
+		out.Deadline = record.OptionalTime(deadline.DueAt(rollout.Clock{
+			Now: max(time.Now().UnixMilli(), deadline.SavedAt()), HasMaster: true,
+			ObservedSince: since, CountsFrom: max(since, g.v.Observed.DeadlineStarts[g.rec.Job]),
+		}))
+	}
 }
 
 // needsMesos reports whether the deploy waits for tasks, and not for a gate, a user or a time.
 func (g *liveRollout) needsMesos() bool {
-	isMoving := g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_MOVING || g.isRollingBack()
-	return isMoving || g.rec.IsBefore() || g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_BAKING
+	isMoving := g.phase == record.RolloutPhase_ROLLOUT_PHASE_MOVING || g.isRollingBack()
+	return isMoving || g.rec.IsBefore() || g.phase == record.RolloutPhase_ROLLOUT_PHASE_BAKING
 }
 
 // waitReason describes in one line why the deploy is waiting.
 func (g *liveRollout) waitReason() string {
-	switch g.rec.Phase {
+	switch g.phase {
 	case record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
 		return describeBefore(g.v, g.v.Deploy(g.rec.Job, g.rec.Deploy))
 	case record.RolloutPhase_ROLLOUT_PHASE_MOVING:
@@ -247,11 +255,11 @@ func (g *liveRollout) countOldSet() (ready, size int) {
 // isRoutine reports whether the first instance that the deploy waits for is starting without a known obstacle, or the
 // old set that it keeps is complete.
 func (g *liveRollout) isRoutine() bool {
-	if g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
+	if g.phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
 		ready, size := g.countOldSet()
 		return ready == size
 	}
-	if g.rec.Phase != record.RolloutPhase_ROLLOUT_PHASE_MOVING && !g.isRollingBack() || g.job.StopWait != "" {
+	if g.phase != record.RolloutPhase_ROLLOUT_PHASE_MOVING && !g.isRollingBack() || g.job.Wait != nil {
 		return false
 	}
 	for i, s := range g.slots {
@@ -275,7 +283,7 @@ func (g *liveRollout) describeUnstable() string {
 	}
 	switch n {
 	case 0:
-		return g.job.StopWait
+		return g.job.Wait.Describe()
 	case 1:
 		return g.slotWaitReason(first)
 	}
@@ -283,29 +291,24 @@ func (g *liveRollout) describeUnstable() string {
 }
 
 func (g *liveRollout) slotWaitReason(i int) string {
-	s, wanted := &g.slots[i], g.wantedGen()
-	number := int(g.job.InstanceAt(i))
-	instance := steps.Instance{Number: number, Others: s.newest != nil, Pending: func(t *record.Task) string {
-		if p := pendingOf(g.v, t); p != nil {
-			return p.Summary
-		}
-		return t.Message
-	}}
-	if s.gen == wanted {
-		instance.Task = s.newest
-		if u := g.v.Upstreams(g.rec.Job); u != nil && s.newest != nil {
-			instance.Balancer, instance.Rejection = !u.Has(s.newest.Id), u.Rejection()
-		}
-		instance.Old = s.old
-	} else {
-		instance.Old = s.newest
+	s, upstreams := &g.slots[i], g.v.Upstreams(g.rec.Job)
+	evidence := rollout.Evidence{Number: g.job.InstanceAt(i), Old: s.newest}
+	if s.gen == g.wantedGen() {
+		evidence.Task, evidence.Old = s.newest, s.old
+		evidence.AwaitsBalancer = upstreams != nil && s.newest != nil && !upstreams.Has(s.newest.Id)
 	}
-	instance.StopWait, instance.StopsFirst = g.job.StopWait, g.policy.StopFirst
-	instance.IsOnly = g.job.Instances == 1
 	if !g.isRollingBack() {
-		instance.Ended = s.ended
+		evidence.Ended = s.ended
 	}
-	return instance.WaitReason()
+	return evidence.Describe(rollout.Context{
+		Wait: g.job.Wait, StopsFirst: g.policy.StopFirst, IsOnly: g.job.Instances == 1, Rejection: upstreams.Rejection(),
+		Pending: func(t *record.Task) string {
+			if p := pendingOf(g.v, t); p != nil {
+				return p.Summary
+			}
+			return t.Message
+		},
+	})
 }
 
 // notReadyReason returns why a running task is not ready, if known.

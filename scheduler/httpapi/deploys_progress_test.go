@@ -26,7 +26,9 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		keeping   = record.RolloutPhase_ROLLOUT_PHASE_KEEPING
 		returning = record.RolloutPhase_ROLLOUT_PHASE_RETURNING
 	)
-	byAnn := func(r *record.Rollout) { r.Paused, r.PauseReason = true, "by ann: lunch" }
+	byAnn := func(r *record.Rollout) {
+		r.Pause, r.PauseReason = record.RolloutPause_ROLLOUT_PAUSE_BY_PERSON, "by ann: lunch"
+	}
 	type report struct {
 		held                   api.Hold
 		waits                  string
@@ -48,7 +50,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"has not begun, its job is paused", moving, true, func(r *record.Rollout) { r.AwaitsResume = true },
 			report{held: api.HeldAtFirst, waits: "to be rolled out when the job is resumed"}},
 		{"failed, and is paused", moving, false, func(r *record.Rollout) {
-			r.Paused, r.PauseReason, r.PauseFailure = true, "it failed: status 1", "status 1"
+			r.Pause, r.PauseReason = record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE, "it failed: status 1"
 		},
 			report{held: api.HeldByPause, waits: "paused after a failure: status 1"}},
 		{"moves, no pulse came", moving, false, func(r *record.Rollout) { r.PulseMissed = true },
@@ -59,12 +61,19 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"bakes, paused", baking, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
 		{"bakes, its job is paused", baking, true, nil, report{held: api.HeldByJob, waits: "the job is paused"}},
 		{"asks its gate", gate, false, nil, report{
-			waits: "the gate has not responded yet", deadline: 3*minute + 3*second, pulse: 5*minute + second,
+			waits: "the gate has not responded yet", deadline: 3*minute + second, pulse: 5*minute + second,
 		}},
 		{"asks its gate, paused", gate, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
 		{"waits for somebody", promotion, false, nil, report{waits: "to be promoted", pulse: 5*minute + second}},
 		{"waits for somebody, no pulse came", promotion, false, func(r *record.Rollout) { r.PulseMissed = true },
 			report{held: api.HeldByPulse, waits: "no pulse for 5m"}},
+		{"moves, an agent is away", moving, false, func(r *record.Rollout) {
+			r.Stopwatch = &record.Stopwatch{At: second, StoppedBy: record.Blocker_BLOCKER_AGENT_AWAY}
+		}, report{pulse: 5*minute + second, waits: "instance 0 has not been rolled out yet; " +
+			"update.deadline does not run until the lost agent is back, or its instance is replaced"}},
+		{"moves, after a pause", moving, false, func(r *record.Rollout) {
+			r.Stopwatch = &record.Stopwatch{At: 4 * minute, Elapsed: minute}
+		}, report{waits: "instance 0 has not been rolled out yet", deadline: 13 * minute, pulse: 5*minute + second}},
 		{"has lost its old set", keeping, false, nil,
 			report{waits: "only 0 of 1 instances of deploy 1 are ready for a rollback", until: 9 * minute}},
 		{"returns", returning, false, nil, report{
@@ -86,7 +95,6 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 				ProgressAt: second,
 				PulseAt:    second,
 				StableAt:   2 * second,
-				GateAt:     3 * second,
 				KeepUntil:  9 * minute,
 			}
 			if test.change != nil {
@@ -97,6 +105,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 				job: &record.Job{Instances: 1, Paused: test.paused},
 				rec: rec, policy: steps.PolicyOf(&spec, d, rec), gen: 2, rollbackGen: 1, slots: make([]slot, 1)}
 			g.step = g.policy.Step(0, 1)
+			g.phase = test.phase
 			g.members = steps.MembersOf(g.job, rec, g.step)
 			r := g.toAPI()
 			at := func(moment *time.Time) int64 {

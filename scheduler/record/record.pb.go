@@ -260,6 +260,7 @@ const (
 	RolloutPhase_ROLLOUT_PHASE_KEEPING     RolloutPhase = 5 // blue-green, after it succeeded
 	RolloutPhase_ROLLOUT_PHASE_RETURNING   RolloutPhase = 6
 	RolloutPhase_ROLLOUT_PHASE_BEFORE      RolloutPhase = 7 // runs update.before; the job keeps its current deploy meanwhile
+	RolloutPhase_ROLLOUT_PHASE_FINISHING   RolloutPhase = 8 // the step has met its conditions; the last one waits for Mesos and the routers
 )
 
 // Enum value maps for RolloutPhase.
@@ -273,6 +274,7 @@ var (
 		5: "ROLLOUT_PHASE_KEEPING",
 		6: "ROLLOUT_PHASE_RETURNING",
 		7: "ROLLOUT_PHASE_BEFORE",
+		8: "ROLLOUT_PHASE_FINISHING",
 	}
 	RolloutPhase_value = map[string]int32{
 		"ROLLOUT_PHASE_UNSPECIFIED": 0,
@@ -283,6 +285,7 @@ var (
 		"ROLLOUT_PHASE_KEEPING":     5,
 		"ROLLOUT_PHASE_RETURNING":   6,
 		"ROLLOUT_PHASE_BEFORE":      7,
+		"ROLLOUT_PHASE_FINISHING":   8,
 	}
 )
 
@@ -311,6 +314,55 @@ func (x RolloutPhase) Number() protoreflect.EnumNumber {
 // Deprecated: Use RolloutPhase.Descriptor instead.
 func (RolloutPhase) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
+}
+
+type RolloutPause int32
+
+const (
+	RolloutPause_ROLLOUT_PAUSE_UNSPECIFIED RolloutPause = 0
+	RolloutPause_ROLLOUT_PAUSE_BY_PERSON   RolloutPause = 1
+	RolloutPause_ROLLOUT_PAUSE_BY_FAILURE  RolloutPause = 2
+)
+
+// Enum value maps for RolloutPause.
+var (
+	RolloutPause_name = map[int32]string{
+		0: "ROLLOUT_PAUSE_UNSPECIFIED",
+		1: "ROLLOUT_PAUSE_BY_PERSON",
+		2: "ROLLOUT_PAUSE_BY_FAILURE",
+	}
+	RolloutPause_value = map[string]int32{
+		"ROLLOUT_PAUSE_UNSPECIFIED": 0,
+		"ROLLOUT_PAUSE_BY_PERSON":   1,
+		"ROLLOUT_PAUSE_BY_FAILURE":  2,
+	}
+)
+
+func (x RolloutPause) Enum() *RolloutPause {
+	p := new(RolloutPause)
+	*p = x
+	return p
+}
+
+func (x RolloutPause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RolloutPause) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_record_proto_enumTypes[5].Descriptor()
+}
+
+func (RolloutPause) Type() protoreflect.EnumType {
+	return &file_scheduler_record_record_proto_enumTypes[5]
+}
+
+func (x RolloutPause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RolloutPause.Descriptor instead.
+func (RolloutPause) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
 }
 
 type RunState int32
@@ -361,11 +413,11 @@ func (x RunState) String() string {
 }
 
 func (RunState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[5].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
 }
 
 func (RunState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[5]
+	return &file_scheduler_record_record_proto_enumTypes[6]
 }
 
 func (x RunState) Number() protoreflect.EnumNumber {
@@ -374,7 +426,7 @@ func (x RunState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RunState.Descriptor instead.
 func (RunState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 type OutcomeState int32
@@ -422,11 +474,11 @@ func (x OutcomeState) String() string {
 }
 
 func (OutcomeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[7].Descriptor()
 }
 
 func (OutcomeState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[6]
+	return &file_scheduler_record_record_proto_enumTypes[7]
 }
 
 func (x OutcomeState) Number() protoreflect.EnumNumber {
@@ -435,7 +487,7 @@ func (x OutcomeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeState.Descriptor instead.
 func (OutcomeState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 // TaskState is a stage in a task's lifecycle. The order of the numbers has no meaning.
@@ -499,11 +551,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[7].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[7]
+	return &file_scheduler_record_record_proto_enumTypes[8]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -512,7 +564,7 @@ func (x TaskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 // Fault is who is to blame for the end of a task.
@@ -552,11 +604,11 @@ func (x Fault) String() string {
 }
 
 func (Fault) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[9].Descriptor()
 }
 
 func (Fault) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[8]
+	return &file_scheduler_record_record_proto_enumTypes[9]
 }
 
 func (x Fault) Number() protoreflect.EnumNumber {
@@ -565,7 +617,7 @@ func (x Fault) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fault.Descriptor instead.
 func (Fault) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 // StartupStage is the part of its startup that a task's executor has last reported.
@@ -608,11 +660,11 @@ func (x StartupStage) String() string {
 }
 
 func (StartupStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[9].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[10].Descriptor()
 }
 
 func (StartupStage) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[9]
+	return &file_scheduler_record_record_proto_enumTypes[10]
 }
 
 func (x StartupStage) Number() protoreflect.EnumNumber {
@@ -621,7 +673,7 @@ func (x StartupStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StartupStage.Descriptor instead.
 func (StartupStage) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 // Entry is the unit of durability: the changes of one step, or of a few steps written together. Replaying
@@ -1223,8 +1275,8 @@ type Job struct {
 	// For a per-agent service: the gaps in the numbers of its instances, in order. They do not count in instances.
 	Vacant        []uint32 `protobuf:"varint,71,rep,packed,name=vacant,proto3" json:"vacant,omitempty"`
 	Uncovered     string   `protobuf:"bytes,72,opt,name=uncovered,proto3" json:"uncovered,omitempty"`               // for a per-agent service: why some matching agents get no instance; "" if all do
-	StopWait      string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"`               // why an instance keeps a task that should be replaced; "" if none does
-	StopWaitSince int64    `protobuf:"varint,230,opt,name=stop_wait_since,proto3" json:"stop_wait_since,omitempty"` // since when stop_wait has been set
+	Wait          *Wait    `protobuf:"bytes,260,opt,name=wait,proto3" json:"wait,omitempty"`                        // why an instance keeps a task that should be replaced, or a change has not ended
+	StopWaitSince int64    `protobuf:"varint,230,opt,name=stop_wait_since,proto3" json:"stop_wait_since,omitempty"` // since when it has had a wait
 	Misplaced     string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"`               // why an instance that cannot move is not where its spec wants it; "" if all are
 	// Set for the temporary job of a one-off task.
 	Volume            string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`                                 // ID
@@ -1240,12 +1292,15 @@ type Job struct {
 	// The last deploy that has succeeded or was rolled back completely. No instance is committed to one up to it.
 	SettledThrough  uint32                      `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
 	FailingSidecars map[string]*InstanceNumbers `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name: where it keeps failing in the stable version
-	DependencyWait  string                      `protobuf:"bytes,126,opt,name=dependency_wait,proto3" json:"dependency_wait,omitempty"`                                                                             // the outage of another system for which an instance keeps its task; "" if none does
-	Intent          *Intent                     `protobuf:"bytes,150,opt,name=intent,proto3" json:"intent,omitempty"`                                                                                               // unset until somebody submits something for the job
-	RejectedSecrets map[string]*RejectedSecret  `protobuf:"bytes,160,rep,name=rejected_secrets,proto3" json:"rejected_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the names of the secrets
-	SecretWait      string                      `protobuf:"bytes,161,opt,name=secret_wait,proto3" json:"secret_wait,omitempty"`                                                                                     // why a new version of a secret waits for a person; "" if none does
-	Sources         []*SourceCheck              `protobuf:"bytes,180,rep,name=sources,proto3" json:"sources,omitempty"`                                                                                             // of its current deploys, including those of a workflow's tasks
-	ReadableStores  []uint64                    `protobuf:"fixed64,181,rep,packed,name=readable_stores,proto3" json:"readable_stores,omitempty"`                                                                    // hashes of the servers from which a scheduler has read its artifacts
+	Dependency      *Wait                       `protobuf:"bytes,261,opt,name=dependency,proto3" json:"dependency,omitempty"`                                                                                       // the outage of another system that holds it up
+	// Only for package migrate: the texts of wait and dependency, up to 7f30900c.
+	WaitText        string                     `protobuf:"bytes,73,opt,name=wait_text,proto3" json:"wait_text,omitempty"`
+	DependencyText  string                     `protobuf:"bytes,126,opt,name=dependency_text,proto3" json:"dependency_text,omitempty"`
+	Intent          *Intent                    `protobuf:"bytes,150,opt,name=intent,proto3" json:"intent,omitempty"`                                                                                               // unset until somebody submits something for the job
+	RejectedSecrets map[string]*RejectedSecret `protobuf:"bytes,160,rep,name=rejected_secrets,proto3" json:"rejected_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the names of the secrets
+	SecretWait      string                     `protobuf:"bytes,161,opt,name=secret_wait,proto3" json:"secret_wait,omitempty"`                                                                                     // why a new version of a secret waits for a person; "" if none does
+	Sources         []*SourceCheck             `protobuf:"bytes,180,rep,name=sources,proto3" json:"sources,omitempty"`                                                                                             // of its current deploys, including those of a workflow's tasks
+	ReadableStores  []uint64                   `protobuf:"fixed64,181,rep,packed,name=readable_stores,proto3" json:"readable_stores,omitempty"`                                                                    // hashes of the servers from which a scheduler has read its artifacts
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1476,11 +1531,11 @@ func (x *Job) GetUncovered() string {
 	return ""
 }
 
-func (x *Job) GetStopWait() string {
+func (x *Job) GetWait() *Wait {
 	if x != nil {
-		return x.StopWait
+		return x.Wait
 	}
-	return ""
+	return nil
 }
 
 func (x *Job) GetStopWaitSince() int64 {
@@ -1581,9 +1636,23 @@ func (x *Job) GetFailingSidecars() map[string]*InstanceNumbers {
 	return nil
 }
 
-func (x *Job) GetDependencyWait() string {
+func (x *Job) GetDependency() *Wait {
 	if x != nil {
-		return x.DependencyWait
+		return x.Dependency
+	}
+	return nil
+}
+
+func (x *Job) GetWaitText() string {
+	if x != nil {
+		return x.WaitText
+	}
+	return ""
+}
+
+func (x *Job) GetDependencyText() string {
+	if x != nil {
+		return x.DependencyText
 	}
 	return ""
 }
@@ -2015,7 +2084,7 @@ type Scaling struct {
 	State         DeployState            `protobuf:"varint,1,opt,name=state,proto3,enum=perigee.record.v1.DeployState" json:"state,omitempty"` // in progress, succeeded, failed or superseded
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                   // why it failed, or which instances it has not waited for
 	MaxReady      uint32                 `protobuf:"varint,3,opt,name=max_ready,proto3" json:"max_ready,omitempty"`                            // the most instances that have been ready together
-	ProgressAt    int64                  `protobuf:"varint,4,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                        // when it began, or max_ready last grew
+	ProgressAt    int64                  `protobuf:"varint,4,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                        // when its stopwatch last started from 0
 	Deploy        uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"`                                  // a deploy of the same spec that was in progress, and has yet to succeed; 0: none
 	Resumed       bool                   `protobuf:"varint,6,opt,name=resumed,proto3" json:"resumed,omitempty"`                                // its spec has resumed the job, so it waits for every instance
 	Number        uint64                 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`                                  // unique in its job
@@ -2134,67 +2203,6 @@ func (x *Scaling) GetStopwatch() *Stopwatch {
 	return nil
 }
 
-// Stopwatch has how much of a deadline had elapsed at a time; see steps.CarriedOver.
-type Stopwatch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	At            int64                  `protobuf:"varint,1,opt,name=at,proto3" json:"at,omitempty"`
-	Elapsed       int64                  `protobuf:"varint,2,opt,name=elapsed,proto3" json:"elapsed,omitempty"` // ms
-	Carried       int64                  `protobuf:"varint,3,opt,name=carried,proto3" json:"carried,omitempty"` // the part of elapsed that is from earlier subscriptions
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Stopwatch) Reset() {
-	*x = Stopwatch{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Stopwatch) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Stopwatch) ProtoMessage() {}
-
-func (x *Stopwatch) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Stopwatch.ProtoReflect.Descriptor instead.
-func (*Stopwatch) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *Stopwatch) GetAt() int64 {
-	if x != nil {
-		return x.At
-	}
-	return 0
-}
-
-func (x *Stopwatch) GetElapsed() int64 {
-	if x != nil {
-		return x.Elapsed
-	}
-	return 0
-}
-
-func (x *Stopwatch) GetCarried() int64 {
-	if x != nil {
-		return x.Carried
-	}
-	return 0
-}
-
 // ScaleSnapshot has fields of a Job from before a deploy. A rollback restores them, and uses the counters to tell
 // whether a user has scaled the job since.
 type ScaleSnapshot struct {
@@ -2209,7 +2217,7 @@ type ScaleSnapshot struct {
 
 func (x *ScaleSnapshot) Reset() {
 	*x = ScaleSnapshot{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2229,7 @@ func (x *ScaleSnapshot) String() string {
 func (*ScaleSnapshot) ProtoMessage() {}
 
 func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2242,7 @@ func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
 func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScaleSnapshot) GetTimedScale() *Timed {
@@ -2279,7 +2287,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2299,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2312,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -2354,7 +2362,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2366,7 +2374,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2379,7 +2387,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -2418,7 +2426,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2438,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2451,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -2501,7 +2509,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2521,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2534,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -2595,7 +2603,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2615,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2628,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Deploy) GetJob() string {
@@ -2825,7 +2833,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +2845,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +2858,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2885,69 +2893,62 @@ func (x *BeforeRun) GetReason() string {
 // in progress, and while a blue-green deploy keeps its old set of tasks. It is separate from Deploy
 // because it changes often and a spec may be large.
 type Rollout struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Job              string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Deploy           uint32                 `protobuf:"varint,2,opt,name=deploy,proto3" json:"deploy,omitempty"`
-	Phase            RolloutPhase           `protobuf:"varint,3,opt,name=phase,proto3,enum=perigee.record.v1.RolloutPhase" json:"phase,omitempty"`
-	Back             uint32                 `protobuf:"varint,4,opt,name=back,proto3" json:"back,omitempty"`                           // deploy to roll back to after a failure; 0: none
-	InstancesBefore  uint32                 `protobuf:"varint,5,opt,name=instances_before,proto3" json:"instances_before,omitempty"`   // wanted before the deploy
-	InstancesChanged bool                   `protobuf:"varint,6,opt,name=instances_changed,proto3" json:"instances_changed,omitempty"` // by the deploy, so a rollback restores instances_before
-	Step             uint32                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                           // starts at 0
-	StepAt           int64                  `protobuf:"varint,8,opt,name=step_at,proto3" json:"step_at,omitempty"`                     // when it began
-	ProgressAt       int64                  `protobuf:"varint,9,opt,name=progress_at,proto3" json:"progress_at,omitempty"`             // when this step last had more stable instances than ever before
-	MaxStable        uint32                 `protobuf:"varint,10,opt,name=max_stable,proto3" json:"max_stable,omitempty"`              // stable instances at that time
-	StableAt         int64                  `protobuf:"varint,11,opt,name=stable_at,proto3" json:"stable_at,omitempty"`                // since when all instances of the step have been stable; 0 if some are not
-	FirstStableAt    int64                  `protobuf:"varint,12,opt,name=first_stable_at,proto3" json:"first_stable_at,omitempty"`    // when all instances of the step were stable for the first time
-	GateAt           int64                  `protobuf:"varint,13,opt,name=gate_at,proto3" json:"gate_at,omitempty"`                    // when the gate was first queried in this step
-	GateQueriedAt    int64                  `protobuf:"varint,14,opt,name=gate_queried_at,proto3" json:"gate_queried_at,omitempty"`    // when the gate was last queried
-	GateResponse     string                 `protobuf:"bytes,15,opt,name=gate_response,proto3" json:"gate_response,omitempty"`         // the gate's last response, or why there was none
-	Promoted         bool                   `protobuf:"varint,16,opt,name=promoted,proto3" json:"promoted,omitempty"`                  // the step may end without promotion
-	PromotedFully    bool                   `protobuf:"varint,17,opt,name=promoted_fully,proto3" json:"promoted_fully,omitempty"`      // all later steps may end without promotion, too
-	Paused           bool                   `protobuf:"varint,18,opt,name=paused,proto3" json:"paused,omitempty"`
-	PauseReason      string                 `protobuf:"bytes,19,opt,name=pause_reason,proto3" json:"pause_reason,omitempty"`
-	PauseFailure     string                 `protobuf:"bytes,90,opt,name=pause_failure,proto3" json:"pause_failure,omitempty"` // the failure that paused it, if failed_at equals paused_at
-	FailedAt         int64                  `protobuf:"varint,91,opt,name=failed_at,proto3" json:"failed_at,omitempty"`        // earlier versions keep both when they resume it
-	PausedAt         int64                  `protobuf:"varint,20,opt,name=paused_at,proto3" json:"paused_at,omitempty"`
-	PulseAt          int64                  `protobuf:"varint,21,opt,name=pulse_at,proto3" json:"pulse_at,omitempty"`
-	Failures         map[uint32]uint32      `protobuf:"bytes,22,rep,name=failures,proto3" json:"failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                // by instance
-	SidecarFailures  map[uint32]string      `protobuf:"bytes,92,rep,name=sidecar_failures,proto3" json:"sidecar_failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by instance: the crashes that have used up its retries
-	StepFailures     uint32                 `protobuf:"varint,23,opt,name=step_failures,proto3" json:"step_failures,omitempty"`                                                                                 // failed tasks of the new spec in this step
-	Outcome          DeployState            `protobuf:"varint,24,opt,name=outcome,proto3,enum=perigee.record.v1.DeployState" json:"outcome,omitempty"`                                                          // state of the deploy after the rollback
-	Cause            string                 `protobuf:"bytes,25,opt,name=cause,proto3" json:"cause,omitempty"`                                                                                                  // reason for the rollback
-	Resumed          bool                   `protobuf:"varint,26,opt,name=resumed,proto3" json:"resumed,omitempty"`                                                                                             // the deploy ended a pause of the job; a failure pauses the job again
-	KeepUntil        int64                  `protobuf:"varint,27,opt,name=keep_until,proto3" json:"keep_until,omitempty"`
-	OneByOne         bool                   `protobuf:"varint,29,opt,name=one_by_one,proto3" json:"one_by_one,omitempty"`       // a bounce that restarts instances incrementally
-	GatePassed       bool                   `protobuf:"varint,30,opt,name=gate_passed,proto3" json:"gate_passed,omitempty"`     // in this step
-	PulseMissed      bool                   `protobuf:"varint,31,opt,name=pulse_missed,proto3" json:"pulse_missed,omitempty"`   // waits for the next pulse
-	FromPause        bool                   `protobuf:"varint,32,opt,name=from_pause,proto3" json:"from_pause,omitempty"`       // the job was paused when the deploy began: nothing ran, so all instances start at once
-	AwaitsResume     bool                   `protobuf:"varint,33,opt,name=awaits_resume,proto3" json:"awaits_resume,omitempty"` // the job has been paused since the deploy began, and no instance has moved
-	// Instances of a per-agent service that the deploy no longer waits for, since their agents are full or unreachable.
-	Skipped map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// Instances that the step does not wait for, since they were damaged before or are beyond the capacity, in order.
-	Excused        []uint32       `protobuf:"varint,230,rep,packed,name=excused,proto3" json:"excused,omitempty"`
-	VolumeWait     string         `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
-	InstancesAfter *uint32        `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
-	ScaleBefore    *ScaleSnapshot `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
-	Early          []uint32       `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`        // instances that have their turn ahead of lower ones, in order; see steps.Members
-	StopsFirst     bool           `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`   // an earlier version allows no overlap, although the deploy's own does
-	AwaitsAgent    bool           `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"` // its deadline does not run, since it only waits for a lost agent
-	LostAgents     uint32         `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`   // of a per-agent service: how many were lost under a new task that had not been ready
-	LostHost       string         `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`        // the last of them
-	Stopwatch      *Stopwatch     `protobuf:"bytes,101,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
-	BarredHosts    []string       `protobuf:"bytes,102,rep,name=barred_hosts,proto3" json:"barred_hosts,omitempty"`        // of a per-agent service: they refused the new task after the old one had stopped
-	SidecarsProven bool           `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
-	HasBeenReady   bool           `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
-	OldIsDown      bool           `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
-	Unchecked      bool           `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"`             // a user has asked that its stops wait for no preflight
-	SkipsStandby   bool           `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
-	Announced      bool           `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place, or of the switch of a blue-green deploy: its ServerSet has been written
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Job    string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Deploy uint32                 `protobuf:"varint,2,opt,name=deploy,proto3" json:"deploy,omitempty"`
+	// How it began.
+	Back             uint32         `protobuf:"varint,4,opt,name=back,proto3" json:"back,omitempty"`                              // deploy to roll back to after a failure; 0: none
+	InstancesBefore  uint32         `protobuf:"varint,5,opt,name=instances_before,proto3" json:"instances_before,omitempty"`      // wanted before the deploy
+	InstancesChanged bool           `protobuf:"varint,6,opt,name=instances_changed,proto3" json:"instances_changed,omitempty"`    // by the deploy, so a rollback restores instances_before
+	InstancesAfter   *uint32        `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
+	ScaleBefore      *ScaleSnapshot `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
+	Resumed          bool           `protobuf:"varint,26,opt,name=resumed,proto3" json:"resumed,omitempty"`              // the deploy ended a pause of the job; a failure pauses the job again
+	FromPause        bool           `protobuf:"varint,32,opt,name=from_pause,proto3" json:"from_pause,omitempty"`        // the job was paused when the deploy began: nothing ran, so all instances start at once
+	OneByOne         bool           `protobuf:"varint,29,opt,name=one_by_one,proto3" json:"one_by_one,omitempty"`        // a bounce that restarts instances incrementally
+	StopsFirst       bool           `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`     // an earlier version allows no overlap, although the deploy's own does
+	SkipsStandby     bool           `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"` // a blue-green rollback has no set to switch to, so its tasks serve once they are ready
+	// Where it is; see package core/rollout.
+	Phase          RolloutPhase `protobuf:"varint,3,opt,name=phase,proto3,enum=perigee.record.v1.RolloutPhase" json:"phase,omitempty"`
+	Step           uint32       `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                                             // starts at 0
+	StepAt         int64        `protobuf:"varint,8,opt,name=step_at,proto3" json:"step_at,omitempty"`                                       // when the step, or the return, began
+	Reached        RolloutPhase `protobuf:"varint,260,opt,name=reached,proto3,enum=perigee.record.v1.RolloutPhase" json:"reached,omitempty"` // the furthest phase of the step, once its instances have been stable
+	MaxStable      uint32       `protobuf:"varint,10,opt,name=max_stable,proto3" json:"max_stable,omitempty"`                                // the most instances that have been stable together
+	ProgressAt     int64        `protobuf:"varint,9,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                               // when the stopwatch last started from 0
+	Stopwatch      *Stopwatch   `protobuf:"bytes,101,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
+	StableAt       int64        `protobuf:"varint,11,opt,name=stable_at,proto3" json:"stable_at,omitempty"`              // since when all instances of the step have been stable; 0 if some are not
+	GateResponse   string       `protobuf:"bytes,15,opt,name=gate_response,proto3" json:"gate_response,omitempty"`       // the gate's last response, or why there was none
+	HasBeenReady   bool         `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
+	SidecarsProven bool         `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
+	Announced      bool         `protobuf:"varint,122,opt,name=announced,proto3" json:"announced,omitempty"`             // of a change in place, or of the switch of a blue-green deploy: its ServerSet has been written
+	KeepUntil      int64        `protobuf:"varint,27,opt,name=keep_until,proto3" json:"keep_until,omitempty"`
+	Outcome        DeployState  `protobuf:"varint,24,opt,name=outcome,proto3,enum=perigee.record.v1.DeployState" json:"outcome,omitempty"` // state of the deploy after the return
+	Cause          string       `protobuf:"bytes,25,opt,name=cause,proto3" json:"cause,omitempty"`                                         // reason for the return
+	// What people have asked of it.
+	Pause         RolloutPause `protobuf:"varint,18,opt,name=pause,proto3,enum=perigee.record.v1.RolloutPause" json:"pause,omitempty"`
+	PauseReason   string       `protobuf:"bytes,19,opt,name=pause_reason,proto3" json:"pause_reason,omitempty"`
+	AwaitsResume  bool         `protobuf:"varint,33,opt,name=awaits_resume,proto3" json:"awaits_resume,omitempty"` // the job has been paused since the deploy began, and no instance has moved
+	PulseAt       int64        `protobuf:"varint,21,opt,name=pulse_at,proto3" json:"pulse_at,omitempty"`
+	PulseMissed   bool         `protobuf:"varint,31,opt,name=pulse_missed,proto3" json:"pulse_missed,omitempty"`     // waits for the next pulse
+	Promoted      bool         `protobuf:"varint,16,opt,name=promoted,proto3" json:"promoted,omitempty"`             // the step may end without its bake, gate and promotion
+	PromotedFully bool         `protobuf:"varint,17,opt,name=promoted_fully,proto3" json:"promoted_fully,omitempty"` // so may all later steps
+	Unchecked     bool         `protobuf:"varint,181,opt,name=unchecked,proto3" json:"unchecked,omitempty"`          // its stops wait for no preflight
+	// Its instances.
+	Early           []uint32          `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`                                                                                         // those that have their turn ahead of lower ones, in order; see steps.Members
+	Excused         []uint32          `protobuf:"varint,230,rep,packed,name=excused,proto3" json:"excused,omitempty"`                                                                                     // those whose blockers excuse them, in order
+	Skipped         map[uint32]bool   `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                  // those that it has given up at a deadline
+	Failures        map[uint32]uint32 `protobuf:"bytes,22,rep,name=failures,proto3" json:"failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                // by instance
+	SidecarFailures map[uint32]string `protobuf:"bytes,92,rep,name=sidecar_failures,proto3" json:"sidecar_failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by instance: the crashes that have used up its retries
+	StepFailures    uint32            `protobuf:"varint,23,opt,name=step_failures,proto3" json:"step_failures,omitempty"`                                                                                 // failed tasks of the new spec in this step
+	LostAgents      uint32            `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`                                                                                    // of a per-agent service: how many were lost under a new task that had not been ready
+	LostHost        string            `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`                                                                                         // the last of them
+	BarredHosts     []string          `protobuf:"bytes,102,rep,name=barred_hosts,proto3" json:"barred_hosts,omitempty"`                                                                                   // of a per-agent service: they refused the new task after the old one had stopped
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2959,7 +2960,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2972,7 +2973,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Rollout) GetJob() string {
@@ -2987,13 +2988,6 @@ func (x *Rollout) GetDeploy() uint32 {
 		return x.Deploy
 	}
 	return 0
-}
-
-func (x *Rollout) GetPhase() RolloutPhase {
-	if x != nil {
-		return x.Phase
-	}
-	return RolloutPhase_ROLLOUT_PHASE_UNSPECIFIED
 }
 
 func (x *Rollout) GetBack() uint32 {
@@ -3017,6 +3011,62 @@ func (x *Rollout) GetInstancesChanged() bool {
 	return false
 }
 
+func (x *Rollout) GetInstancesAfter() uint32 {
+	if x != nil && x.InstancesAfter != nil {
+		return *x.InstancesAfter
+	}
+	return 0
+}
+
+func (x *Rollout) GetScaleBefore() *ScaleSnapshot {
+	if x != nil {
+		return x.ScaleBefore
+	}
+	return nil
+}
+
+func (x *Rollout) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
+}
+
+func (x *Rollout) GetFromPause() bool {
+	if x != nil {
+		return x.FromPause
+	}
+	return false
+}
+
+func (x *Rollout) GetOneByOne() bool {
+	if x != nil {
+		return x.OneByOne
+	}
+	return false
+}
+
+func (x *Rollout) GetStopsFirst() bool {
+	if x != nil {
+		return x.StopsFirst
+	}
+	return false
+}
+
+func (x *Rollout) GetSkipsStandby() bool {
+	if x != nil {
+		return x.SkipsStandby
+	}
+	return false
+}
+
+func (x *Rollout) GetPhase() RolloutPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return RolloutPhase_ROLLOUT_PHASE_UNSPECIFIED
+}
+
 func (x *Rollout) GetStep() uint32 {
 	if x != nil {
 		return x.Step
@@ -3031,11 +3081,11 @@ func (x *Rollout) GetStepAt() int64 {
 	return 0
 }
 
-func (x *Rollout) GetProgressAt() int64 {
+func (x *Rollout) GetReached() RolloutPhase {
 	if x != nil {
-		return x.ProgressAt
+		return x.Reached
 	}
-	return 0
+	return RolloutPhase_ROLLOUT_PHASE_UNSPECIFIED
 }
 
 func (x *Rollout) GetMaxStable() uint32 {
@@ -3045,30 +3095,23 @@ func (x *Rollout) GetMaxStable() uint32 {
 	return 0
 }
 
+func (x *Rollout) GetProgressAt() int64 {
+	if x != nil {
+		return x.ProgressAt
+	}
+	return 0
+}
+
+func (x *Rollout) GetStopwatch() *Stopwatch {
+	if x != nil {
+		return x.Stopwatch
+	}
+	return nil
+}
+
 func (x *Rollout) GetStableAt() int64 {
 	if x != nil {
 		return x.StableAt
-	}
-	return 0
-}
-
-func (x *Rollout) GetFirstStableAt() int64 {
-	if x != nil {
-		return x.FirstStableAt
-	}
-	return 0
-}
-
-func (x *Rollout) GetGateAt() int64 {
-	if x != nil {
-		return x.GateAt
-	}
-	return 0
-}
-
-func (x *Rollout) GetGateQueriedAt() int64 {
-	if x != nil {
-		return x.GateQueriedAt
 	}
 	return 0
 }
@@ -3078,6 +3121,83 @@ func (x *Rollout) GetGateResponse() string {
 		return x.GateResponse
 	}
 	return ""
+}
+
+func (x *Rollout) GetHasBeenReady() bool {
+	if x != nil {
+		return x.HasBeenReady
+	}
+	return false
+}
+
+func (x *Rollout) GetSidecarsProven() bool {
+	if x != nil {
+		return x.SidecarsProven
+	}
+	return false
+}
+
+func (x *Rollout) GetAnnounced() bool {
+	if x != nil {
+		return x.Announced
+	}
+	return false
+}
+
+func (x *Rollout) GetKeepUntil() int64 {
+	if x != nil {
+		return x.KeepUntil
+	}
+	return 0
+}
+
+func (x *Rollout) GetOutcome() DeployState {
+	if x != nil {
+		return x.Outcome
+	}
+	return DeployState_DEPLOY_STATE_UNSPECIFIED
+}
+
+func (x *Rollout) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Rollout) GetPause() RolloutPause {
+	if x != nil {
+		return x.Pause
+	}
+	return RolloutPause_ROLLOUT_PAUSE_UNSPECIFIED
+}
+
+func (x *Rollout) GetPauseReason() string {
+	if x != nil {
+		return x.PauseReason
+	}
+	return ""
+}
+
+func (x *Rollout) GetAwaitsResume() bool {
+	if x != nil {
+		return x.AwaitsResume
+	}
+	return false
+}
+
+func (x *Rollout) GetPulseAt() int64 {
+	if x != nil {
+		return x.PulseAt
+	}
+	return 0
+}
+
+func (x *Rollout) GetPulseMissed() bool {
+	if x != nil {
+		return x.PulseMissed
+	}
+	return false
 }
 
 func (x *Rollout) GetPromoted() bool {
@@ -3094,46 +3214,32 @@ func (x *Rollout) GetPromotedFully() bool {
 	return false
 }
 
-func (x *Rollout) GetPaused() bool {
+func (x *Rollout) GetUnchecked() bool {
 	if x != nil {
-		return x.Paused
+		return x.Unchecked
 	}
 	return false
 }
 
-func (x *Rollout) GetPauseReason() string {
+func (x *Rollout) GetEarly() []uint32 {
 	if x != nil {
-		return x.PauseReason
+		return x.Early
 	}
-	return ""
+	return nil
 }
 
-func (x *Rollout) GetPauseFailure() string {
+func (x *Rollout) GetExcused() []uint32 {
 	if x != nil {
-		return x.PauseFailure
+		return x.Excused
 	}
-	return ""
+	return nil
 }
 
-func (x *Rollout) GetFailedAt() int64 {
+func (x *Rollout) GetSkipped() map[uint32]bool {
 	if x != nil {
-		return x.FailedAt
+		return x.Skipped
 	}
-	return 0
-}
-
-func (x *Rollout) GetPausedAt() int64 {
-	if x != nil {
-		return x.PausedAt
-	}
-	return 0
-}
-
-func (x *Rollout) GetPulseAt() int64 {
-	if x != nil {
-		return x.PulseAt
-	}
-	return 0
+	return nil
 }
 
 func (x *Rollout) GetFailures() map[uint32]uint32 {
@@ -3157,125 +3263,6 @@ func (x *Rollout) GetStepFailures() uint32 {
 	return 0
 }
 
-func (x *Rollout) GetOutcome() DeployState {
-	if x != nil {
-		return x.Outcome
-	}
-	return DeployState_DEPLOY_STATE_UNSPECIFIED
-}
-
-func (x *Rollout) GetCause() string {
-	if x != nil {
-		return x.Cause
-	}
-	return ""
-}
-
-func (x *Rollout) GetResumed() bool {
-	if x != nil {
-		return x.Resumed
-	}
-	return false
-}
-
-func (x *Rollout) GetKeepUntil() int64 {
-	if x != nil {
-		return x.KeepUntil
-	}
-	return 0
-}
-
-func (x *Rollout) GetOneByOne() bool {
-	if x != nil {
-		return x.OneByOne
-	}
-	return false
-}
-
-func (x *Rollout) GetGatePassed() bool {
-	if x != nil {
-		return x.GatePassed
-	}
-	return false
-}
-
-func (x *Rollout) GetPulseMissed() bool {
-	if x != nil {
-		return x.PulseMissed
-	}
-	return false
-}
-
-func (x *Rollout) GetFromPause() bool {
-	if x != nil {
-		return x.FromPause
-	}
-	return false
-}
-
-func (x *Rollout) GetAwaitsResume() bool {
-	if x != nil {
-		return x.AwaitsResume
-	}
-	return false
-}
-
-func (x *Rollout) GetSkipped() map[uint32]bool {
-	if x != nil {
-		return x.Skipped
-	}
-	return nil
-}
-
-func (x *Rollout) GetExcused() []uint32 {
-	if x != nil {
-		return x.Excused
-	}
-	return nil
-}
-
-func (x *Rollout) GetVolumeWait() string {
-	if x != nil {
-		return x.VolumeWait
-	}
-	return ""
-}
-
-func (x *Rollout) GetInstancesAfter() uint32 {
-	if x != nil && x.InstancesAfter != nil {
-		return *x.InstancesAfter
-	}
-	return 0
-}
-
-func (x *Rollout) GetScaleBefore() *ScaleSnapshot {
-	if x != nil {
-		return x.ScaleBefore
-	}
-	return nil
-}
-
-func (x *Rollout) GetEarly() []uint32 {
-	if x != nil {
-		return x.Early
-	}
-	return nil
-}
-
-func (x *Rollout) GetStopsFirst() bool {
-	if x != nil {
-		return x.StopsFirst
-	}
-	return false
-}
-
-func (x *Rollout) GetAwaitsAgent() bool {
-	if x != nil {
-		return x.AwaitsAgent
-	}
-	return false
-}
-
 func (x *Rollout) GetLostAgents() uint32 {
 	if x != nil {
 		return x.LostAgents
@@ -3290,60 +3277,11 @@ func (x *Rollout) GetLostHost() string {
 	return ""
 }
 
-func (x *Rollout) GetStopwatch() *Stopwatch {
-	if x != nil {
-		return x.Stopwatch
-	}
-	return nil
-}
-
 func (x *Rollout) GetBarredHosts() []string {
 	if x != nil {
 		return x.BarredHosts
 	}
 	return nil
-}
-
-func (x *Rollout) GetSidecarsProven() bool {
-	if x != nil {
-		return x.SidecarsProven
-	}
-	return false
-}
-
-func (x *Rollout) GetHasBeenReady() bool {
-	if x != nil {
-		return x.HasBeenReady
-	}
-	return false
-}
-
-func (x *Rollout) GetOldIsDown() bool {
-	if x != nil {
-		return x.OldIsDown
-	}
-	return false
-}
-
-func (x *Rollout) GetUnchecked() bool {
-	if x != nil {
-		return x.Unchecked
-	}
-	return false
-}
-
-func (x *Rollout) GetSkipsStandby() bool {
-	if x != nil {
-		return x.SkipsStandby
-	}
-	return false
-}
-
-func (x *Rollout) GetAnnounced() bool {
-	if x != nil {
-		return x.Announced
-	}
-	return false
 }
 
 // Group is a sequence of deploys of several jobs: key "group/ID".
@@ -3371,7 +3309,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3383,7 +3321,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3396,7 +3334,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Group) GetId() string {
@@ -3541,7 +3479,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3553,7 +3491,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3566,7 +3504,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -3734,7 +3672,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3746,7 +3684,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3759,7 +3697,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -3839,7 +3777,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3789,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3802,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Run) GetJob() string {
@@ -4249,7 +4187,7 @@ type CopyPause struct {
 
 func (x *CopyPause) Reset() {
 	*x = CopyPause{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4199,7 @@ func (x *CopyPause) String() string {
 func (*CopyPause) ProtoMessage() {}
 
 func (x *CopyPause) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4212,7 @@ func (x *CopyPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPause.ProtoReflect.Descriptor instead.
 func (*CopyPause) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CopyPause) GetTotal() int64 {
@@ -4304,7 +4242,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4316,7 +4254,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +4267,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -4372,7 +4310,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4384,7 +4322,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4397,7 +4335,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -4428,7 +4366,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4440,7 +4378,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4453,7 +4391,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -4512,7 +4450,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4524,7 +4462,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4537,7 +4475,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -4628,7 +4566,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4640,7 +4578,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4653,7 +4591,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -4696,7 +4634,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4646,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4659,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Parent) GetJob() string {
@@ -4817,7 +4755,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4829,7 +4767,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4842,7 +4780,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -4948,7 +4886,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +4898,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +4911,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -5011,7 +4949,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5023,7 +4961,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5036,7 +4974,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Estimate) GetJob() string {
@@ -5184,7 +5122,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5134,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5147,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Task) GetId() string {
@@ -5911,7 +5849,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5923,7 +5861,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5936,7 +5874,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -5977,7 +5915,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5989,7 +5927,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6002,7 +5940,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -6024,7 +5962,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6036,7 +5974,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6049,7 +5987,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -6093,7 +6031,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6105,7 +6043,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6118,7 +6056,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -6179,7 +6117,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6191,7 +6129,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6204,7 +6142,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Event) GetType() string {
@@ -6398,7 +6336,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[42]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6348,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[42]
+	mi := &file_scheduler_record_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6361,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{42}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Audit) GetOperation() string {
@@ -6488,13 +6426,14 @@ type TaskWaits struct {
 	OptionalDrain       int64      `protobuf:"varint,4,opt,name=optional_drain,proto3" json:"optional_drain,omitempty"`               // ms after stop_at that its KILL waits, unless somebody needs it to end; see api.Spec.Drains
 	Secrets             string     `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // see api.Report.SecretsProblem
 	ProvenAt            int64      `protobuf:"varint,230,opt,name=proven_at,proto3" json:"proven_at,omitempty"`                       // when Task.proven was last set
+	Credentials         bool       `protobuf:"varint,260,opt,name=credentials,proto3" json:"credentials,omitempty"`                   // see Task.AwaitsCredentials
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[43]
+	mi := &file_scheduler_record_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6445,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[43]
+	mi := &file_scheduler_record_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6458,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{43}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskWaits) GetWasServing() bool {
@@ -6585,6 +6524,13 @@ func (x *TaskWaits) GetProvenAt() int64 {
 	return 0
 }
 
+func (x *TaskWaits) GetCredentials() bool {
+	if x != nil {
+		return x.Credentials
+	}
+	return false
+}
+
 // Probation counts the crashes of a task's sidecars that a deploy holds against it.
 type Probation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6596,7 +6542,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[44]
+	mi := &file_scheduler_record_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6554,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[44]
+	mi := &file_scheduler_record_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6567,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{44}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -6642,7 +6588,7 @@ var File_scheduler_record_record_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a scheduler/record/diagnosis.proto\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
+	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a\x1escheduler/record/blocker.proto\x1a scheduler/record/diagnosis.proto\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1c\n" +
@@ -6695,7 +6641,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
 	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
-	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\x9d\x11\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\x85\x12\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -6729,8 +6675,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0epast_schedules\x18) \x03(\v2\x1f.perigee.record.v1.PastScheduleR\x0epast_schedules\x124\n" +
 	"\aresults\x18F \x01(\v2\x1a.perigee.record.v1.ResultsR\aresults\x12\x16\n" +
 	"\x06vacant\x18G \x03(\rR\x06vacant\x12\x1c\n" +
-	"\tuncovered\x18H \x01(\tR\tuncovered\x12\x1c\n" +
-	"\tstop_wait\x18I \x01(\tR\tstop_wait\x12)\n" +
+	"\tuncovered\x18H \x01(\tR\tuncovered\x12,\n" +
+	"\x04wait\x18\x84\x02 \x01(\v2\x17.perigee.record.v1.WaitR\x04wait\x12)\n" +
 	"\x0fstop_wait_since\x18\xe6\x01 \x01(\x03R\x0fstop_wait_since\x12\x1c\n" +
 	"\tmisplaced\x18J \x01(\tR\tmisplaced\x12\x16\n" +
 	"\x06volume\x18Z \x01(\tR\x06volume\x12\x18\n" +
@@ -6744,8 +6690,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
 	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
 	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_through\x12W\n" +
-	"\x10failing_sidecars\x18} \x03(\v2+.perigee.record.v1.Job.FailingSidecarsEntryR\x10failing_sidecars\x12(\n" +
-	"\x0fdependency_wait\x18~ \x01(\tR\x0fdependency_wait\x122\n" +
+	"\x10failing_sidecars\x18} \x03(\v2+.perigee.record.v1.Job.FailingSidecarsEntryR\x10failing_sidecars\x128\n" +
+	"\n" +
+	"dependency\x18\x85\x02 \x01(\v2\x17.perigee.record.v1.WaitR\n" +
+	"dependency\x12\x1c\n" +
+	"\twait_text\x18I \x01(\tR\twait_text\x12(\n" +
+	"\x0fdependency_text\x18~ \x01(\tR\x0fdependency_text\x122\n" +
 	"\x06intent\x18\x96\x01 \x01(\v2\x19.perigee.record.v1.IntentR\x06intent\x12X\n" +
 	"\x10rejected_secrets\x18\xa0\x01 \x03(\v2+.perigee.record.v1.Job.RejectedSecretsEntryR\x10rejected_secrets\x12!\n" +
 	"\vsecret_wait\x18\xa1\x01 \x01(\tR\vsecret_wait\x129\n" +
@@ -6806,11 +6756,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04from\x18\t \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\n" +
 	" \x01(\rR\x02to\x12:\n" +
-	"\tstopwatch\x18d \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\"O\n" +
-	"\tStopwatch\x12\x0e\n" +
-	"\x02at\x18\x01 \x01(\x03R\x02at\x12\x18\n" +
-	"\aelapsed\x18\x02 \x01(\x03R\aelapsed\x12\x18\n" +
-	"\acarried\x18\x03 \x01(\x03R\acarried\"\xe7\x01\n" +
+	"\tstopwatch\x18d \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\"\xe7\x01\n" +
 	"\rScaleSnapshot\x12:\n" +
 	"\vtimed_scale\x18\x01 \x01(\v2\x18.perigee.record.v1.TimedR\vtimed_scale\x123\n" +
 	"\x12declared_instances\x18\x02 \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
@@ -6888,80 +6834,71 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x96\x11\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xd3\x0f\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
-	"\x05phase\x18\x03 \x01(\x0e2\x1f.perigee.record.v1.RolloutPhaseR\x05phase\x12\x12\n" +
+	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x12\x12\n" +
 	"\x04back\x18\x04 \x01(\rR\x04back\x12*\n" +
 	"\x10instances_before\x18\x05 \x01(\rR\x10instances_before\x12,\n" +
-	"\x11instances_changed\x18\x06 \x01(\bR\x11instances_changed\x12\x12\n" +
-	"\x04step\x18\a \x01(\rR\x04step\x12\x18\n" +
-	"\astep_at\x18\b \x01(\x03R\astep_at\x12 \n" +
-	"\vprogress_at\x18\t \x01(\x03R\vprogress_at\x12\x1e\n" +
-	"\n" +
-	"max_stable\x18\n" +
-	" \x01(\rR\n" +
-	"max_stable\x12\x1c\n" +
-	"\tstable_at\x18\v \x01(\x03R\tstable_at\x12(\n" +
-	"\x0ffirst_stable_at\x18\f \x01(\x03R\x0ffirst_stable_at\x12\x18\n" +
-	"\agate_at\x18\r \x01(\x03R\agate_at\x12(\n" +
-	"\x0fgate_queried_at\x18\x0e \x01(\x03R\x0fgate_queried_at\x12$\n" +
-	"\rgate_response\x18\x0f \x01(\tR\rgate_response\x12\x1a\n" +
-	"\bpromoted\x18\x10 \x01(\bR\bpromoted\x12&\n" +
-	"\x0epromoted_fully\x18\x11 \x01(\bR\x0epromoted_fully\x12\x16\n" +
-	"\x06paused\x18\x12 \x01(\bR\x06paused\x12\"\n" +
-	"\fpause_reason\x18\x13 \x01(\tR\fpause_reason\x12$\n" +
-	"\rpause_failure\x18Z \x01(\tR\rpause_failure\x12\x1c\n" +
-	"\tfailed_at\x18[ \x01(\x03R\tfailed_at\x12\x1c\n" +
-	"\tpaused_at\x18\x14 \x01(\x03R\tpaused_at\x12\x1a\n" +
-	"\bpulse_at\x18\x15 \x01(\x03R\bpulse_at\x12D\n" +
-	"\bfailures\x18\x16 \x03(\v2(.perigee.record.v1.Rollout.FailuresEntryR\bfailures\x12[\n" +
-	"\x10sidecar_failures\x18\\ \x03(\v2/.perigee.record.v1.Rollout.SidecarFailuresEntryR\x10sidecar_failures\x12$\n" +
-	"\rstep_failures\x18\x17 \x01(\rR\rstep_failures\x128\n" +
-	"\aoutcome\x18\x18 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\aoutcome\x12\x14\n" +
-	"\x05cause\x18\x19 \x01(\tR\x05cause\x12\x18\n" +
+	"\x11instances_changed\x18\x06 \x01(\bR\x11instances_changed\x12-\n" +
+	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x12D\n" +
+	"\fscale_before\x182 \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x12\x18\n" +
 	"\aresumed\x18\x1a \x01(\bR\aresumed\x12\x1e\n" +
 	"\n" +
-	"keep_until\x18\x1b \x01(\x03R\n" +
-	"keep_until\x12\x1e\n" +
+	"from_pause\x18  \x01(\bR\n" +
+	"from_pause\x12\x1e\n" +
 	"\n" +
 	"one_by_one\x18\x1d \x01(\bR\n" +
 	"one_by_one\x12 \n" +
-	"\vgate_passed\x18\x1e \x01(\bR\vgate_passed\x12\"\n" +
-	"\fpulse_missed\x18\x1f \x01(\bR\fpulse_missed\x12\x1e\n" +
+	"\vstops_first\x18o \x01(\bR\vstops_first\x12$\n" +
+	"\rskips_standby\x18y \x01(\bR\rskips_standby\x125\n" +
+	"\x05phase\x18\x03 \x01(\x0e2\x1f.perigee.record.v1.RolloutPhaseR\x05phase\x12\x12\n" +
+	"\x04step\x18\a \x01(\rR\x04step\x12\x18\n" +
+	"\astep_at\x18\b \x01(\x03R\astep_at\x12:\n" +
+	"\areached\x18\x84\x02 \x01(\x0e2\x1f.perigee.record.v1.RolloutPhaseR\areached\x12\x1e\n" +
 	"\n" +
-	"from_pause\x18  \x01(\bR\n" +
-	"from_pause\x12$\n" +
-	"\rawaits_resume\x18! \x01(\bR\rawaits_resume\x12A\n" +
-	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12\x19\n" +
-	"\aexcused\x18\xe6\x01 \x03(\rR\aexcused\x12 \n" +
-	"\vvolume_wait\x18# \x01(\tR\vvolume_wait\x12-\n" +
-	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x12D\n" +
-	"\fscale_before\x182 \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x12\x14\n" +
-	"\x05early\x18n \x03(\rR\x05early\x12 \n" +
-	"\vstops_first\x18o \x01(\bR\vstops_first\x12\"\n" +
-	"\fawaits_agent\x18p \x01(\bR\fawaits_agent\x12 \n" +
+	"max_stable\x18\n" +
+	" \x01(\rR\n" +
+	"max_stable\x12 \n" +
+	"\vprogress_at\x18\t \x01(\x03R\vprogress_at\x12:\n" +
+	"\tstopwatch\x18e \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\x12\x1c\n" +
+	"\tstable_at\x18\v \x01(\x03R\tstable_at\x12$\n" +
+	"\rgate_response\x18\x0f \x01(\tR\rgate_response\x12&\n" +
+	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x12(\n" +
+	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12\x1c\n" +
+	"\tannounced\x18z \x01(\bR\tannounced\x12\x1e\n" +
+	"\n" +
+	"keep_until\x18\x1b \x01(\x03R\n" +
+	"keep_until\x128\n" +
+	"\aoutcome\x18\x18 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\aoutcome\x12\x14\n" +
+	"\x05cause\x18\x19 \x01(\tR\x05cause\x125\n" +
+	"\x05pause\x18\x12 \x01(\x0e2\x1f.perigee.record.v1.RolloutPauseR\x05pause\x12\"\n" +
+	"\fpause_reason\x18\x13 \x01(\tR\fpause_reason\x12$\n" +
+	"\rawaits_resume\x18! \x01(\bR\rawaits_resume\x12\x1a\n" +
+	"\bpulse_at\x18\x15 \x01(\x03R\bpulse_at\x12\"\n" +
+	"\fpulse_missed\x18\x1f \x01(\bR\fpulse_missed\x12\x1a\n" +
+	"\bpromoted\x18\x10 \x01(\bR\bpromoted\x12&\n" +
+	"\x0epromoted_fully\x18\x11 \x01(\bR\x0epromoted_fully\x12\x1d\n" +
+	"\tunchecked\x18\xb5\x01 \x01(\bR\tunchecked\x12\x14\n" +
+	"\x05early\x18n \x03(\rR\x05early\x12\x19\n" +
+	"\aexcused\x18\xe6\x01 \x03(\rR\aexcused\x12A\n" +
+	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12D\n" +
+	"\bfailures\x18\x16 \x03(\v2(.perigee.record.v1.Rollout.FailuresEntryR\bfailures\x12[\n" +
+	"\x10sidecar_failures\x18\\ \x03(\v2/.perigee.record.v1.Rollout.SidecarFailuresEntryR\x10sidecar_failures\x12$\n" +
+	"\rstep_failures\x18\x17 \x01(\rR\rstep_failures\x12 \n" +
 	"\vlost_agents\x18q \x01(\rR\vlost_agents\x12\x1c\n" +
-	"\tlost_host\x18r \x01(\tR\tlost_host\x12:\n" +
-	"\tstopwatch\x18e \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\x12\"\n" +
-	"\fbarred_hosts\x18f \x03(\tR\fbarred_hosts\x12(\n" +
-	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12&\n" +
-	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x12 \n" +
-	"\vold_is_down\x18x \x01(\bR\vold_is_down\x12\x1d\n" +
-	"\tunchecked\x18\xb5\x01 \x01(\bR\tunchecked\x12$\n" +
-	"\rskips_standby\x18y \x01(\bR\rskips_standby\x12\x1c\n" +
-	"\tannounced\x18z \x01(\bR\tannounced\x1a;\n" +
+	"\tlost_host\x18r \x01(\tR\tlost_host\x12\"\n" +
+	"\fbarred_hosts\x18f \x03(\tR\fbarred_hosts\x1a:\n" +
+	"\fSkippedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aB\n" +
 	"\x14SidecarFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
-	"\fSkippedEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
-	"\x10_instances_afterJ\x04\b\x1c\x10\x1d\"\xc3\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12\n" +
+	"\x10_instances_afterJ\x04\b\f\x10\rJ\x04\b\r\x10\x0eJ\x04\b\x0e\x10\x0fJ\x04\b\x14\x10\x15J\x04\b\x1c\x10\x1dJ\x04\b\x1e\x10\x1fJ\x04\b#\x10$J\x04\bZ\x10[J\x04\b[\x10\\J\x04\bp\x10qJ\x04\bx\x10y\"\xc3\x04\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -7352,7 +7289,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\xf8\x02\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\x9b\x03\n" +
 	"\tTaskWaits\x12 \n" +
 	"\vwas_serving\x18d \x01(\bR\vwas_serving\x122\n" +
 	"\x14unconfirmed_endpoint\x18e \x01(\bR\x14unconfirmed_endpoint\x12$\n" +
@@ -7366,7 +7303,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"kill_grace\x88\x01\x01\x12&\n" +
 	"\x0eoptional_drain\x18\x04 \x01(\x03R\x0eoptional_drain\x12\x18\n" +
 	"\asecrets\x18x \x01(\tR\asecrets\x12\x1d\n" +
-	"\tproven_at\x18\xe6\x01 \x01(\x03R\tproven_atB\r\n" +
+	"\tproven_at\x18\xe6\x01 \x01(\x03R\tproven_at\x12!\n" +
+	"\vcredentials\x18\x84\x02 \x01(\bR\vcredentialsB\r\n" +
 	"\v_kill_grace\"\xa2\x01\n" +
 	"\tProbation\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12C\n" +
@@ -7399,7 +7337,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x14DEPLOY_KIND_IN_PLACE\x10\x01\x12\x18\n" +
 	"\x14DEPLOY_KIND_ROLLBACK\x10\x02\x12\x16\n" +
 	"\x12DEPLOY_KIND_BOUNCE\x10\x03\x12\x16\n" +
-	"\x12DEPLOY_KIND_SECRET\x10\x04*\xe8\x01\n" +
+	"\x12DEPLOY_KIND_SECRET\x10\x04*\x85\x02\n" +
 	"\fRolloutPhase\x12\x1d\n" +
 	"\x19ROLLOUT_PHASE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ROLLOUT_PHASE_MOVING\x10\x01\x12\x18\n" +
@@ -7408,7 +7346,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x17ROLLOUT_PHASE_PROMOTION\x10\x04\x12\x19\n" +
 	"\x15ROLLOUT_PHASE_KEEPING\x10\x05\x12\x1b\n" +
 	"\x17ROLLOUT_PHASE_RETURNING\x10\x06\x12\x18\n" +
-	"\x14ROLLOUT_PHASE_BEFORE\x10\a*\xc7\x01\n" +
+	"\x14ROLLOUT_PHASE_BEFORE\x10\a\x12\x1b\n" +
+	"\x17ROLLOUT_PHASE_FINISHING\x10\b*h\n" +
+	"\fRolloutPause\x12\x1d\n" +
+	"\x19ROLLOUT_PAUSE_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17ROLLOUT_PAUSE_BY_PERSON\x10\x01\x12\x1c\n" +
+	"\x18ROLLOUT_PAUSE_BY_FAILURE\x10\x02*\xc7\x01\n" +
 	"\bRunState\x12\x19\n" +
 	"\x15RUN_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11RUN_STATE_WAITING\x10\x01\x12\x14\n" +
@@ -7464,33 +7407,33 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_record_proto_rawDescData
 }
 
-var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
 	(DeployState)(0),        // 2: perigee.record.v1.DeployState
 	(DeployKind)(0),         // 3: perigee.record.v1.DeployKind
 	(RolloutPhase)(0),       // 4: perigee.record.v1.RolloutPhase
-	(RunState)(0),           // 5: perigee.record.v1.RunState
-	(OutcomeState)(0),       // 6: perigee.record.v1.OutcomeState
-	(TaskState)(0),          // 7: perigee.record.v1.TaskState
-	(Fault)(0),              // 8: perigee.record.v1.Fault
-	(StartupStage)(0),       // 9: perigee.record.v1.StartupStage
-	(*Entry)(nil),           // 10: perigee.record.v1.Entry
-	(*Put)(nil),             // 11: perigee.record.v1.Put
-	(*Cluster)(nil),         // 12: perigee.record.v1.Cluster
-	(*AbsentAgents)(nil),    // 13: perigee.record.v1.AbsentAgents
-	(*Outage)(nil),          // 14: perigee.record.v1.Outage
-	(*Leader)(nil),          // 15: perigee.record.v1.Leader
-	(*Job)(nil),             // 16: perigee.record.v1.Job
-	(*SourceCheck)(nil),     // 17: perigee.record.v1.SourceCheck
-	(*Intent)(nil),          // 18: perigee.record.v1.Intent
-	(*RemovedJob)(nil),      // 19: perigee.record.v1.RemovedJob
-	(*RejectedSecret)(nil),  // 20: perigee.record.v1.RejectedSecret
-	(*InstanceNumbers)(nil), // 21: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 22: perigee.record.v1.Scaling
-	(*Stopwatch)(nil),       // 23: perigee.record.v1.Stopwatch
+	(RolloutPause)(0),       // 5: perigee.record.v1.RolloutPause
+	(RunState)(0),           // 6: perigee.record.v1.RunState
+	(OutcomeState)(0),       // 7: perigee.record.v1.OutcomeState
+	(TaskState)(0),          // 8: perigee.record.v1.TaskState
+	(Fault)(0),              // 9: perigee.record.v1.Fault
+	(StartupStage)(0),       // 10: perigee.record.v1.StartupStage
+	(*Entry)(nil),           // 11: perigee.record.v1.Entry
+	(*Put)(nil),             // 12: perigee.record.v1.Put
+	(*Cluster)(nil),         // 13: perigee.record.v1.Cluster
+	(*AbsentAgents)(nil),    // 14: perigee.record.v1.AbsentAgents
+	(*Outage)(nil),          // 15: perigee.record.v1.Outage
+	(*Leader)(nil),          // 16: perigee.record.v1.Leader
+	(*Job)(nil),             // 17: perigee.record.v1.Job
+	(*SourceCheck)(nil),     // 18: perigee.record.v1.SourceCheck
+	(*Intent)(nil),          // 19: perigee.record.v1.Intent
+	(*RemovedJob)(nil),      // 20: perigee.record.v1.RemovedJob
+	(*RejectedSecret)(nil),  // 21: perigee.record.v1.RejectedSecret
+	(*InstanceNumbers)(nil), // 22: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 23: perigee.record.v1.Scaling
 	(*ScaleSnapshot)(nil),   // 24: perigee.record.v1.ScaleSnapshot
 	(*Autoscaling)(nil),     // 25: perigee.record.v1.Autoscaling
 	(*PastSchedule)(nil),    // 26: perigee.record.v1.PastSchedule
@@ -7527,9 +7470,9 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	nil,                     // 57: perigee.record.v1.Deploy.LinksEntry
 	nil,                     // 58: perigee.record.v1.Deploy.SecretsEntry
 	nil,                     // 59: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 60: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 61: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 62: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 60: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 61: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 62: perigee.record.v1.Rollout.SidecarFailuresEntry
 	nil,                     // 63: perigee.record.v1.Group.LinksEntry
 	nil,                     // 64: perigee.record.v1.GroupMember.CheckedTasksEntry
 	nil,                     // 65: perigee.record.v1.Run.ParametersEntry
@@ -7539,92 +7482,98 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Restored)(nil),        // 69: perigee.record.v1.Restored
 	(*Trust)(nil),           // 70: perigee.record.v1.Trust
 	(*Results)(nil),         // 71: perigee.record.v1.Results
-	(*DeployFailure)(nil),   // 72: perigee.record.v1.DeployFailure
-	(ArtifactMethod)(0),     // 73: perigee.record.v1.ArtifactMethod
-	(*Diagnosis)(nil),       // 74: perigee.record.v1.Diagnosis
+	(*Wait)(nil),            // 72: perigee.record.v1.Wait
+	(*Stopwatch)(nil),       // 73: perigee.record.v1.Stopwatch
+	(*DeployFailure)(nil),   // 74: perigee.record.v1.DeployFailure
+	(ArtifactMethod)(0),     // 75: perigee.record.v1.ArtifactMethod
+	(*Diagnosis)(nil),       // 76: perigee.record.v1.Diagnosis
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
-	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
-	11, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
+	12, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
+	12, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
 	69, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
 	70, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
-	14, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
-	19, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
-	13, // 6: perigee.record.v1.Cluster.absent_agents:type_name -> perigee.record.v1.AbsentAgents
+	15, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
+	20, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
+	14, // 6: perigee.record.v1.Cluster.absent_agents:type_name -> perigee.record.v1.AbsentAgents
 	28, // 7: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	27, // 8: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	26, // 9: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
 	71, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	25, // 11: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	22, // 12: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	22, // 13: perigee.record.v1.Job.scale:type_name -> perigee.record.v1.Scaling
-	22, // 14: perigee.record.v1.Job.past_scalings:type_name -> perigee.record.v1.Scaling
-	55, // 15: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	18, // 16: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
-	56, // 17: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
-	17, // 18: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
-	2,  // 19: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	23, // 20: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	28, // 21: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 22: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 23: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 24: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 25: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	57, // 26: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	58, // 27: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	59, // 28: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	30, // 29: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	72, // 30: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
-	5,  // 31: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 32: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	60, // 33: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	61, // 34: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 35: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	62, // 36: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	24, // 37: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	23, // 38: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 39: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	33, // 40: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	63, // 41: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	64, // 42: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	24, // 43: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 44: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	65, // 45: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	66, // 46: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	37, // 47: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	42, // 48: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	43, // 49: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	38, // 50: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	36, // 51: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
-	39, // 52: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 53: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	40, // 54: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	41, // 55: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 56: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	44, // 57: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 58: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 59: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	67, // 60: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	53, // 61: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	49, // 62: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 63: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	73, // 64: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	47, // 65: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	49, // 66: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 67: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	52, // 68: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	37, // 69: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	74, // 70: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
-	54, // 71: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	68, // 72: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	21, // 73: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	20, // 74: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	34, // 75: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	76, // [76:76] is the sub-list for method output_type
-	76, // [76:76] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	72, // 11: perigee.record.v1.Job.wait:type_name -> perigee.record.v1.Wait
+	25, // 12: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	23, // 13: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	23, // 14: perigee.record.v1.Job.scale:type_name -> perigee.record.v1.Scaling
+	23, // 15: perigee.record.v1.Job.past_scalings:type_name -> perigee.record.v1.Scaling
+	55, // 16: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	72, // 17: perigee.record.v1.Job.dependency:type_name -> perigee.record.v1.Wait
+	19, // 18: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
+	56, // 19: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	18, // 20: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
+	2,  // 21: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	73, // 22: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	28, // 23: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 24: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 25: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 26: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 27: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	57, // 28: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	58, // 29: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	59, // 30: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	30, // 31: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	74, // 32: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
+	6,  // 33: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	24, // 34: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	4,  // 35: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	4,  // 36: perigee.record.v1.Rollout.reached:type_name -> perigee.record.v1.RolloutPhase
+	73, // 37: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 38: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	5,  // 39: perigee.record.v1.Rollout.pause:type_name -> perigee.record.v1.RolloutPause
+	60, // 40: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	61, // 41: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	62, // 42: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 43: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	33, // 44: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	63, // 45: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	64, // 46: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	24, // 47: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	6,  // 48: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	65, // 49: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	66, // 50: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	37, // 51: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	42, // 52: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	43, // 53: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	38, // 54: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	36, // 55: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
+	39, // 56: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	7,  // 57: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	40, // 58: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	41, // 59: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	6,  // 60: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	44, // 61: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	8,  // 62: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	9,  // 63: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	67, // 64: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	53, // 65: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	49, // 66: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	10, // 67: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	75, // 68: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	47, // 69: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	49, // 70: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	8,  // 71: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	52, // 72: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	37, // 73: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	76, // 74: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
+	54, // 75: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	68, // 76: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	22, // 77: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	21, // 78: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	34, // 79: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	80, // [80:80] is the sub-list for method output_type
+	80, // [80:80] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -7633,22 +7582,23 @@ func file_scheduler_record_record_proto_init() {
 		return
 	}
 	file_scheduler_record_agent_proto_init()
+	file_scheduler_record_blocker_proto_init()
 	file_scheduler_record_diagnosis_proto_init()
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[14].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[21].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[27].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[36].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[43].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[20].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[26].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[35].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
-			NumEnums:      10,
-			NumMessages:   59,
+			NumEnums:      11,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -22,3 +22,8 @@ func (t *Task) KillGrace() (grace int64, isSet bool) {
 
 // FirstKillAt returns when the first KILL of a stopping task is due, in Unix ms.
 func (t *Task) FirstKillAt() int64 { return max(t.KillAt, t.StopAt+t.Waits.GetOptionalDrain()) }
+
+// AwaitsCredentials reports whether a task does not start because its executor gets no secrets or identity tokens.
+func (t *Task) AwaitsCredentials() bool {
+	return t.State == TaskState_TASK_STATE_STARTING && t.Waits.GetCredentials()
+}

@@ -138,8 +138,8 @@ func (c *checks) coverStrategy(d *record.Deploy, u *api.Update) {
 
 func (c *checks) coverRollout(before, after *record.Rollout) {
 	w := c.w
-	if after.Paused && !before.GetPaused() {
-		if after.PauseFailure == "" {
+	if after.IsPaused() && !before.IsPaused() {
+		if !after.IsPausedByFailure() {
 			w.cover("deploy paused by hand")
 		} else {
 			w.cover("deploy paused for a failure")

@@ -98,9 +98,9 @@ func (u *users) unblockDeploys() {
 		}
 		op := core.SteerDeploy{Job: j.Key, Number: r.Deploy, Reason: "all is calm"}
 		switch pulse := u.w.checks.specOf(u.w.journal.deploy(j.Key, r.Deploy)).Update.Pulse; {
-		case r.Paused && u.resumed[slot{j.Key, r.Deploy}]:
+		case r.IsPaused() && u.resumed[slot{j.Key, r.Deploy}]:
 			op.Action = core.SteerCancel
-		case r.Paused:
+		case r.IsPaused():
 			op.Action = core.SteerResume
 			u.resumed[slot{j.Key, r.Deploy}] = true
 		case r.Phase == record.RolloutPhase_ROLLOUT_PHASE_PROMOTION && !r.PulseMissed:

@@ -49,7 +49,7 @@ func TestOfDeploy_FallsBackToTheReason(t *testing.T) {
 func TestOfDeploy_KeepsTheWarningsOfARequestedRollback(t *testing.T) {
 	t.Parallel()
 	d := &record.Deploy{Job: "a/b/c", Number: 2, State: record.DeployState_DEPLOY_STATE_ROLLED_BACK, EndedBy: "ann",
-		Reason: "rolled back by ann; the instances are back on deploy 1, except where an agent prevents that: " +
+		Reason: "rolled back by ann; the instances are back on deploy 1, with exceptions: " +
 			"instance 2 is away"}
 	require.Contains(t, OfDeploy(d, "").Consequence, "instance 2 is away.")
 }

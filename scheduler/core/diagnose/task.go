@@ -148,7 +148,7 @@ func OfUnreachable(t *record.Task) api.Diagnosis {
 
 // OfCredentialWait returns why a starting task lacks its secrets or tokens. The result is zero if it does not.
 func OfCredentialWait(t *record.Task) api.Diagnosis {
-	if t.State != record.TaskState_TASK_STATE_STARTING || !strings.HasPrefix(t.Message, api.CredentialWaitPrefix) {
+	if !t.AwaitsCredentials() {
 		return api.Diagnosis{}
 	}
 	return api.Diagnosis{Cause: Sentence("The task " + t.Message),

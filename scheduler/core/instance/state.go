@@ -98,3 +98,12 @@ func (s State) WithoutDeploy(target, stable Version) Version {
 	}
 	return cmp.Or(s.BeforeItsTurn(stable), target)
 }
+
+// AfterStoppedRollback returns the version to run after a rollback to target has ended halfway. An instance that it has
+// not moved stays on what it has served, which may be all that works. base is for one that has never served.
+func (s State) AfterStoppedRollback(target, base Version) Version {
+	if s.Committed == target {
+		return target
+	}
+	return cmp.Or(s.Volumes, s.Served, base, target)
+}

@@ -37,14 +37,17 @@ func (r *reconciler) reclaimStandIn(instances []instance) {
 		return
 	}
 	isStopping := func(t Task) bool { return t.IsStopping && t.State != Pending && !t.isAway() }
-	needsPlace := func(t *Task) bool { return t.isQueued() && !t.HasVolumes } // one with volumes has a reservation
+	needsPlace := func(t *Task) bool { // one with volumes has a reservation
+		return t.isQueued() && !t.HasVolumes && !t.IsWithheld
+	}
+	mayServe := func(t *Task) bool { return t.isEstablished() && !t.IsWithheld }
 	var pending *Task
 	for i := range instances {
 		in := &instances[i]
 		if slices.ContainsFunc(in.Tasks, isStopping) { // that may free enough
 			return
 		}
-		if pending == nil && in.Goal != (Goal{}) && find(in.Tasks, (*Task).isEstablished) == nil {
+		if pending == nil && in.Goal != (Goal{}) && find(in.Tasks, mayServe) == nil {
 			pending = find(in.Tasks, needsPlace)
 		}
 	}

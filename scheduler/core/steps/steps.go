@@ -1,5 +1,5 @@
-// Package steps computes the deploy steps of a service: how many instances each one moves, how many at a time, its
-// conditions and its deadline. All of this follows from the spec, the rollout record and the instances' tasks. Core
+// Package steps computes the deploy steps of a service: how many instances each one moves, how many at a time, and
+// its conditions. All of this follows from the spec, the rollout record and the instances' tasks. Core
 // acts on it, the API shows it, and plans predict it, so that all three agree.
 //
 // Like core, it is deterministic and has no side effects.
@@ -155,7 +155,7 @@ func (p *Policy) IsBlueGreen(rec *record.Rollout) bool {
 // RollbackBatch returns how many of n instances roll back at a time: the size of the largest batch. If they stop
 // first, it is at most the largest step, because a batch of 100% after a canary stands only for the rest.
 func (p *Policy) RollbackBatch(rec *record.Rollout, n int) int {
-	if p.IsBlueGreen(rec) {
+	if p.Strategy == api.StrategyBlueGreen && rec.Back != 0 {
 		return n
 	}
 	if rec.FromPause { // its instances have started together, but they serve now
@@ -187,34 +187,12 @@ func (p *Policy) IsExcused(rec *record.Rollout, instance uint32) bool {
 	return isListed || p.IsOutOfRetries(rec, instance)
 }
 
-// FailsAt returns when the deploy fails unless it makes progress, in Unix ms, 0 if it has no deadline.
-// Time counts from since at the earliest, because earlier progress could not be observed.
-func (p *Policy) FailsAt(rec *record.Rollout, step Step, since int64) int64 {
-	timeout := p.Deadline.Millis()
-	switch rec.Phase {
-	case record.RolloutPhase_ROLLOUT_PHASE_RETURNING:
-		return max(since, rec.ProgressAt) + timeout
-	case record.RolloutPhase_ROLLOUT_PHASE_GATE:
-		if step.Checks != nil && step.Checks.Gate != nil {
-			return max(since, rec.GateAt) + step.Checks.Gate.Deadline.Millis()
-		}
-	case record.RolloutPhase_ROLLOUT_PHASE_MOVING:
-		if rec.FirstStableAt != 0 { // its instances do not stay ready
-			return max(since, rec.FirstStableAt) + step.Bake.Millis() + timeout
-		}
-		return max(since, rec.ProgressAt, rec.StepAt) + timeout
-	case record.RolloutPhase_ROLLOUT_PHASE_BAKING, record.RolloutPhase_ROLLOUT_PHASE_PROMOTION,
-		record.RolloutPhase_ROLLOUT_PHASE_KEEPING, record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
-	}
-	return 0
-}
-
 // Until returns when a bake ends or an old set stops, 0 if neither is in progress.
 func (p *Policy) Until(rec *record.Rollout, step Step) int64 {
 	switch {
 	case rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
 		return rec.KeepUntil
-	case rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_BAKING && rec.StableAt != 0:
+	case rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_BAKING && rec.StableAt != 0 && step.Bake > 0:
 		return rec.StableAt + step.Bake.Millis()
 	}
 	return 0
@@ -228,7 +206,7 @@ func (p *Policy) PulseUntil(rec *record.Rollout, since int64) int64 {
 		return 0
 	case record.RolloutPhase_ROLLOUT_PHASE_MOVING, record.RolloutPhase_ROLLOUT_PHASE_BAKING,
 		record.RolloutPhase_ROLLOUT_PHASE_GATE, record.RolloutPhase_ROLLOUT_PHASE_PROMOTION,
-		record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
+		record.RolloutPhase_ROLLOUT_PHASE_FINISHING, record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
 	}
 	if p.Pulse == 0 || rec.PulseMissed {
 		return 0

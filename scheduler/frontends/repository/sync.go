@@ -8,7 +8,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -173,7 +172,7 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 		return "", ""
 	case j.Gone:
 		return api.SyncOrphaned, "no longer in the repository: `perigee job remove " + j.Job + "` removes it"
-	case rollout != nil && rollout.Deploy == a.deploy.GetNumber() && steps.PausedByFailure(rollout) != "":
+	case rollout != nil && rollout.Deploy == a.deploy.GetNumber() && rollout.IsPausedByFailure():
 		return api.SyncFailed, fmt.Sprintf("deploy %d is paused: %s", rollout.Deploy, rollout.PauseReason)
 	case a.state == record.DeployState_DEPLOY_STATE_IN_PROGRESS:
 		return api.SyncDeploying, ""

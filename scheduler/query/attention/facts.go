@@ -172,7 +172,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 
 // addInstances adds the facts about the instances of a service.
 func (f *Facts) addInstances(v *engine.View, d *service.Description) {
-	f.mayWait = f.mayWait || d.Job.StopWait != ""
+	f.mayWait = f.mayWait || d.Job.Wait != nil
 	f.Tasks.Updated = d.CountReadyByVersion()
 	for _, in := range d.Instances() {
 		if in.Route.CountsAsReady() {

@@ -148,7 +148,7 @@ func deployProblems(v *engine.View, job *record.Job, f *Facts, now time.Time) []
 			outcome = "was rolled back"
 		}
 	case record.DeployState_DEPLOY_STATE_IN_PROGRESS:
-		if r := v.Rollout(d.Job); r != nil && steps.PausedByFailure(r) != "" {
+		if r := v.Rollout(d.Job); r.IsPausedByFailure() {
 			outcome, reason = "is paused after a failure", steps.PausedByFailure(r)
 		}
 	case record.DeployState_DEPLOY_STATE_SUCCEEDED, record.DeployState_DEPLOY_STATE_ROLLING_BACK,

@@ -1,7 +1,6 @@
 package attention
 
 import (
-	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -26,7 +25,7 @@ func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
 	if !hasExecutor || t.StopAt != 0 {
 		return
 	}
-	if isStarting && strings.HasPrefix(t.Message, api.CredentialWaitPrefix) {
+	if t.AwaitsCredentials() {
 		f.waiting = launchedFirst(f.waiting, t)
 	}
 	if t.Waits.GetSecrets() != "" {

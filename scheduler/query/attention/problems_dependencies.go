@@ -11,7 +11,7 @@ import (
 
 // dependencyProblems returns at most one outage of another system that holds a job up.
 func dependencyProblems(v *engine.View, r *record.Job, f *Facts, now time.Time) []api.Attention {
-	problem, consequence := r.DependencyWait, "The job's tasks are not replaced meanwhile."
+	problem, consequence := r.Dependency.Describe(), "The job's tasks are not replaced meanwhile."
 	if problem == "" && f.isBalanced {
 		problem = v.Upstreams(r.Key).Problem(now.UnixMilli())
 		consequence = "Traffic does not follow changes of the job's instances."

@@ -118,7 +118,7 @@ func (w waits) forReplacement() *api.Attention {
 // forStop finds a stop that has been refused while nothing else has moved.
 func (w waits) forStop() *api.Attention {
 	job := w.service.Job
-	problem, since := job.StopWait, int64(0)
+	problem, since := job.Wait.Describe(), int64(0)
 	if problem != "" {
 		since = job.StopWaitSince
 	}

@@ -35,6 +35,21 @@ func (s *snapshot) beginMissingRollout(j *job) {
 	s.store(Write{record.RolloutKey(j.rec.Key), j.rollout}, Write{record.JobKey(j.rec.Key), j.rec})
 }
 
+// upgradeWaits drops the texts that Record has turned into waits. It also drops the failures of a change in place,
+// which included those of instances that the change does not affect.
+func (s *snapshot) upgradeWaits(j *job) {
+	if j.rec.WaitText != "" || j.rec.DependencyText != "" {
+		j.rec = proto.CloneOf(j.rec)
+		j.rec.WaitText, j.rec.DependencyText = "", ""
+		s.store(Write{record.JobKey(j.rec.Key), j.rec})
+	}
+	if len(j.rollout.GetFailures()) > 0 && j.target().rec.IsInPlace() {
+		j.rollout = proto.CloneOf(j.rollout)
+		j.rollout.Failures = nil
+		s.store(Write{record.RolloutKey(j.rec.Key), j.rollout})
+	}
+}
+
 // isBlueGreen reports whether the job's rollout, which is that of d, starts a whole set beside the old one.
 func (j *job) isBlueGreen(d *deploy) bool {
 	return steps.PolicyOf(d.spec, d.rec, j.rollout).IsBlueGreen(j.rollout)

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -42,9 +43,16 @@ func Record(m record.Message) {
 		m.Exited = m.Exited || m.ExitCode != 0
 	case *record.Run:
 		upgradeRun(m)
+	case *record.Job:
+		if m.WaitText != "" {
+			m.Wait = &record.Wait{Detail: m.WaitText}
+		}
+		if m.DependencyText != "" {
+			m.Dependency = &record.Wait{Detail: m.DependencyText}
+		}
 	case *record.Rollout:
-		if cause, ok := strings.CutPrefix(m.PauseReason, "it failed: "); ok {
-			m.PauseFailure, m.FailedAt = cause, m.PausedAt
+		if m.IsPaused() && strings.HasPrefix(m.PauseReason, record.FailurePausePrefix) {
+			m.Pause = record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE
 		}
 	case *record.Volume:
 		if m.Abandoned && m.AbandonedAt == 0 { // volumes that were created together were abandoned together
@@ -57,6 +65,9 @@ func upgradeTask(t *record.Task) {
 	t.Exited = t.Exited || t.ExitCode != 0
 	if t.Check == "" { // a leader that did not know the count has cleared only the text
 		t.CheckFailures = 0
+	}
+	if t.State == record.TaskState_TASK_STATE_STARTING && strings.HasPrefix(t.Message, api.CredentialWaitPrefix) {
+		t.EditWaits().Credentials = true
 	}
 	hasReturned := !t.State.Terminal() && t.State != record.TaskState_TASK_STATE_UNREACHABLE
 	if hasReturned && t.Waits.GetPresumedLost() {

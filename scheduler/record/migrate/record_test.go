@@ -25,8 +25,10 @@ func TestUnmarshal_UpgradesRecords(t *testing.T) {
 			&record.Task{State: running, Waits: &record.TaskWaits{}}},
 		{&record.Run{Reason: "stays on deploy 1: no"}, &record.Run{Reason: "stays on deploy 1: no", Stayed: true}},
 		{stopped(false), stopped(true)},
-		{&record.Rollout{PausedAt: 7, PauseReason: "it failed: slow"},
-			&record.Rollout{PausedAt: 7, PauseReason: "it failed: slow", PauseFailure: "slow", FailedAt: 7}},
+		{&record.Rollout{Pause: record.RolloutPause_ROLLOUT_PAUSE_BY_PERSON, PauseReason: "it failed: slow"},
+			&record.Rollout{Pause: record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE, PauseReason: "it failed: slow"}},
+		{&record.Job{WaitText: "a", DependencyText: "b"}, &record.Job{WaitText: "a", DependencyText: "b",
+			Wait: &record.Wait{Detail: "a"}, Dependency: &record.Wait{Detail: "b"}}},
 		{&record.Volume{Abandoned: true, CreatedAt: 5}, &record.Volume{Abandoned: true, CreatedAt: 5, AbandonedAt: 5}},
 	} {
 		value, err := proto.Marshal(c.stored)

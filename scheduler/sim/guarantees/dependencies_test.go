@@ -155,25 +155,6 @@ func (w *world) checkTrafficMoved() {
 
 func (d *deploy) isRollback() bool { return d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK }
 
-// observeRescue notes whether a rollback leaves a version with nothing ready, and so must not be undone.
-func (w *world) observeRescue() {
-	d := w.latest()
-	if !d.isRollback() || d.State != inProgress {
-		return
-	}
-	remains := func(t *task) bool { return !d.owns(t) && t.isActive() }
-	isLeaving := func(t *task) bool { return !d.owns(t) && t.isStopping() && !t.wasStopping }
-	if old := filter(w.tasks, remains); len(old) > 0 {
-		d.isRescue = !slices.ContainsFunc(old, func(t *task) bool { return t.Ready || t.Proven })
-		d.mayBeRescue = count(old, (*task).isUnreachable) == len(old)
-	} else if old := filter(w.tasks, isLeaving); len(old) > 0 {
-		ready := count(old, func(t *task) bool { return t.wasReady })
-		d.isRescue = ready == 0
-		isMixed := ready > 0 && ready < len(old)
-		d.mayBeRescue = isMixed || d.mayBeRescue && d.isRescue
-	}
-}
-
 // isGivenUpByRollback reports whether a task has long been unready, and a rollback has no ready task left to replace.
 func (w *world) isGivenUpByRollback(t *task) bool {
 	isRollback := w.latest().State == rollingBack || isDeploying(w) && w.latest().isRollback()

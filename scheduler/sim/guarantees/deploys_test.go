@@ -46,7 +46,7 @@ func deployExitingUnchecked(w *world) {
 // isHeld reports whether a canary step waits for its bake, gate or promotion.
 func isHeld(w *world) bool {
 	phase := w.rollout.GetPhase()
-	return (phase == baking || phase == atGate || phase == atPromotion) && !w.rollout.Paused
+	return (phase == baking || phase == atGate || phase == atPromotion) && !w.rollout.IsPaused()
 }
 
 func promote(w *world) {

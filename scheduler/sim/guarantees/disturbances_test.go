@@ -61,9 +61,9 @@ var disturbances = []*disturbance{
 	{"deploy-killing-agents", isPerAgent, deployWith(killsAgent, allInstances)},
 	{"deploy-unchanged", isDeployed, deployUnchanged},
 	{"deploy-owners", isDeployed, deployOwners},
-	{"pause-deploy", func(w *world) bool { return isDeploying(w) && !w.rollout.Paused }, pauseDeploy},
+	{"pause-deploy", func(w *world) bool { return isDeploying(w) && !w.rollout.IsPaused() }, pauseDeploy},
 	{"promote", isHeld, promote},
-	{"gate-stop", func(w *world) bool { return w.rollout.GetPhase() == atGate && !w.rollout.Paused }, closeGate},
+	{"gate-stop", func(w *world) bool { return w.rollout.GetPhase() == atGate && !w.rollout.IsPaused() }, closeGate},
 	{"deploy-slow", always, deploySlow},
 	{"deploy-count-crashing", func(w *world) bool { return hasCount(w) && isDeployed(w) }, deployCountCrashing},
 	{"bounce", func(w *world) bool { return isDeployed(w) && !w.phase.isBlueGreen }, bounce},
@@ -111,7 +111,7 @@ func (w *world) falter(t *task) {
 		return
 	}
 	w.mayFail[t.version] = true
-	if isHeld(w) && w.latest().owns(t) && t.serves && !t.isMarked() && !w.skipsHealth() {
+	if w.rollout.GetPhase() == baking && w.latest().owns(t) && t.serves && !t.isMarked() && !w.skipsHealth() {
 		w.condemn()
 	}
 }

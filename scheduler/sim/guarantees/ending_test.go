@@ -27,7 +27,7 @@ func (w *world) finish() {
 		w.settle()
 	}
 	w.passHolds()
-	if d := w.latest(); d.State == failed && d.keepsData { // even the fix has failed, so the user decides
+	if d := w.latest(); d.State == failed && d.keepsData || d.hasLeftInstances() { // the user has to act
 		w.request(core.RollBack{Job: serviceKey})
 		w.settle()
 		w.passHolds()
@@ -96,7 +96,7 @@ func (w *world) release() {
 		}
 	}
 	w.pulse()
-	if w.rollout.GetPaused() && !w.needsFix() {
+	if w.rollout.IsPaused() && !w.needsFix() {
 		w.steer(core.SteerResume)
 	}
 }
@@ -108,7 +108,9 @@ func (w *world) pulse() {
 }
 
 // needsFix reports whether only another deploy can bring all instances to a healthy version.
-func (w *world) needsFix() bool { return !w.isHealthy(w.target()) || w.latest().State == failed }
+func (w *world) needsFix() bool {
+	return !w.isHealthy(w.target()) || w.latest().State == failed || w.latest().isStoppedRollback()
+}
 
 // passHolds promotes a canary, or waits for the end of a bake or of the old set.
 func (w *world) passHolds() {

@@ -53,6 +53,7 @@ func (w *world) rememberDeploy(d *deploy) {
 	if d.State == rollingBack && d.was != rollingBack {
 		d.progressAt = w.now
 	}
+	d.mayHaveSkipped = d.isRollingBack() && w.mayHaveSkipped(d)
 	if d.State == inProgress {
 		isReady := func(t *task) bool { return d.owns(t) && t.Ready && w.isInStep(t.Instance) }
 		if n := w.instancesWith(isReady); n > d.maxReady {
@@ -63,14 +64,16 @@ func (w *world) rememberDeploy(d *deploy) {
 	if !hasEnded {
 		return
 	}
+	w.sharesTraffic = w.sharesTraffic && !d.isComplete()
 	isRolledBack := (d.isUndone || d.AwaitsBefore()) && w.target() == w.lastSuccessful()
-	isComplete := d.State != failed || d.AwaitsBefore() && isRolledBack
+	isComplete := d.State != failed && !d.isStoppedRollback() || d.AwaitsBefore() && isRolledBack
+	leavesMix := d.hasLeftInstances() || !d.isUndone && d.Number > 1 && w.deploys[d.Number-2].hasLeftInstances()
 	for i := range w.instances {
 		in := &w.instances[i]
 		if isComplete {
 			in.floor = min(in.floor, w.target())
 		}
-		if isRolledBack && w.job.Paused { // nothing serves, so the rollback reaches all instances at once
+		if isRolledBack && w.job.Paused && !leavesMix { // nothing serves, so the rollback reaches all instances at once
 			in.lastServed = w.target()
 		}
 	}
@@ -83,9 +86,6 @@ func (w *world) rememberTask(t *task) {
 	}
 	if t.isPlaced() {
 		w.latest().hadPlace[t.Instance] = true
-	}
-	if d := w.latest(); d.isUndone && t.serves && t.Deploy < d.Number {
-		d.isSwitchedBack = true
 	}
 	isUndone := w.latest().State == rollingBack || w.latest().State == failed && w.latest().isUndone
 	isReturning := isUndone && t.version == w.target() && t.isActive() && !t.hasServed &&
@@ -119,6 +119,7 @@ func (w *world) rememberTask(t *task) {
 		in.lastServed = t.version
 		in.madeWayFor = noVersion
 		in.returnedTo = noVersion
+		w.latest().wasDown[t.Instance] = false
 		in.isAdded = false
 		in.isAddedByDeploy = false
 	}

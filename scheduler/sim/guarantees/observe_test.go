@@ -16,8 +16,8 @@ func (w *world) observe(writes []core.Write) {
 	}
 	previous, wasScaling := w.rollout, w.awaitsScaling()
 	w.rollout, _ = w.journal[rolloutKey].(*record.Rollout)
-	if previous.GetPaused() && w.rollout.GetDeploy() == previous.Deploy && !w.rollout.Paused {
-		clear(w.latest().failures[:]) // a resumed deploy gets its retries again
+	if previous.IsPausedByFailure() && w.rollout.GetDeploy() == previous.Deploy && !w.rollout.IsPaused() {
+		clear(w.latest().failures[:]) // the user has accepted them
 		w.latest().lostAgents, w.latest().failuresOfGone = 0, 0
 	}
 	for _, write := range writes {
@@ -72,9 +72,10 @@ func (w *world) observeDeploy(rec *record.Deploy) {
 	}
 	d := w.deploys[rec.Number-1]
 	w.observeData(d, rec)
+	w.observeRollback(d, rec)
 	d.Deploy = rec
 	d.hasSucceeded = d.hasSucceeded || d.State == succeeded
-	d.isUndone = d.isUndone || d.State == rollingBack || d.State == rolledBack || d.State == cancelled
+	d.isUndone = d.isUndone || d.State == rollingBack || d.State == rolledBack || d.State == cancelled && !d.isRollback()
 	w.tracef("  deploy %d of v%d: %s %s", d.Number, d.version, d.State, d.Reason)
 }
 
@@ -131,6 +132,10 @@ func (w *world) observeCrash(t *task) {
 	}
 	if d := w.latest(); d.was == inProgress && d.owns(t) {
 		d.failures[t.Instance]++
+	}
+	if d := w.latest(); d.was == rollingBack && t.version == w.lastSuccessful() {
+		d.returnFailures[t.Instance]++
+		d.mayHaveSkipped = d.mayHaveSkipped || d.returnFailures[t.Instance] > w.retries
 	}
 }
 

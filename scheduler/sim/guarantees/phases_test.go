@@ -58,6 +58,8 @@ var phases = []*phase{
 		update: canary(fields{"bake": "5s", "checks": fields{"healthy": true}})},
 	{name: "rollback", shows: returning, script: script(deployLastStuck, cancelIntoStuck)},
 	{name: "rollback-failed", shows: noRollout, script: script(deployLastStuck, cancelIntoStuck, missDeadline)},
+	{name: "redeploy", shows: moving, script: script(deploySecond, rollBackIntoStuck)},
+	{name: "redeploy-stopped", shows: noRollout, script: script(deploySecond, rollBackIntoStuck, missDeadline)},
 	{name: "failure-paused", shows: moving, update: fields{"on_failure": "pause"}, script: script(deployCrashing)},
 	{name: "failure-stopped", shows: noRollout, update: fields{"on_failure": "stop"}, script: script(deployCrashing)},
 	{name: "failure-tolerated", shows: noRollout, set: tolerateOne, script: script(deployCrashing)},
@@ -100,6 +102,12 @@ func pauseDeploy(w *world) { w.attempt(core.SteerDeploy{Job: serviceKey, Action:
 func cancelIntoStuck(w *world) {
 	w.defects = append(w.defects, defect{staysUnready, firstVersion, 1})
 	w.undo(core.SteerDeploy{Job: serviceKey, Action: core.SteerCancel})
+}
+
+// rollBackIntoStuck leaves the deploy of a rollback with one instance moved, one moving, and one untouched.
+func rollBackIntoStuck(w *world) {
+	w.defects = append(w.defects, defect{staysUnready, firstVersion, 1})
+	w.undo(core.RollBack{Job: serviceKey})
 }
 
 func switchBack(w *world) { w.undo(core.RollBack{Job: serviceKey}) }

@@ -123,7 +123,7 @@ func (w *world) isLeftBehind(i uint32) bool {
 	served := w.instances[i].lastServed
 	hasFailedRollback := slices.ContainsFunc(w.deploys, func(d *deploy) bool {
 		isUndone := d.version == served || d.version > served && served != w.lastSuccessful()
-		return d.isUndone && d.State == failed && isUndone
+		return d.isUndone && d.State == failed && isUndone || d.isStoppedRollback()
 	})
 	wasSkipped := w.latest().State == succeeded && served != w.lastSuccessful()
 	return served < w.lastSuccessful() || wasSkipped || hasFailedRollback
@@ -195,7 +195,7 @@ func (w *world) stalledDeploy() *violation {
 	if w.latest().State == rollingBack && w.isHealthy(w.target()) {
 		return &violation{5, "a rollback to a healthy version stalls"}
 	}
-	mayHold := w.latest().version == secondVersion && w.rollout.Phase != moving && w.rollout.Step >= w.latest().promoted
+	mayHold := w.latest().version == secondVersion && (isHeld(w) || w.rollout.Phase == migrating) && w.rollout.Step >= w.latest().promoted
 	if isDeploying(w) && !mayHold {
 		return &violation{4, "a deploy of a healthy version stalls"}
 	}

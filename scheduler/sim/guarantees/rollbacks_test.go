@@ -1,5 +1,45 @@
 package guarantees
 
+import (
+	"cmp"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// observeRollback notes what a rollback begins with. rec is the next record of its deploy.
+func (w *world) observeRollback(d *deploy, rec *record.Deploy) {
+	isNew := d.Deploy == nil && rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
+	beginsReturn := d.Deploy != nil && d.State != rollingBack && rec.State == rollingBack
+	if !isNew && !beginsReturn {
+		return
+	}
+	for i := range w.wanted {
+		d.wasDown[i] = !w.hasTask(i, func(t *task) bool { return t.wasServing && !t.isCutOff() })
+	}
+	if beginsReturn && d.isRollback() && !w.isUndoing {
+		w.fail(violation{5, "a rollback is undone"})
+	}
+	if beginsReturn && d.State == succeeded {
+		isOld := func(t *task) bool { return t.version != d.version && t.wasReady && t.isActive() && !t.isCutOff() }
+		w.sharesTraffic = w.sharesTraffic || w.instancesWith(isOld) < min(cmp.Or(w.availability, w.size()), w.size())
+	}
+}
+
+// downBeforeRollback counts the instances that use none of a rollback's budget.
+func (w *world) downBeforeRollback() (n int) {
+	for i := range w.wanted {
+		if d := w.latest(); d.isRollingBack() && d.wasDown[i] && !w.hasTask(i, w.seemsAvailable) {
+			n++
+		}
+	}
+	return n
+}
+
+// mayHaveSkipped reports whether a rollback has had a reason to go on without an instance.
+func (w *world) mayHaveSkipped(d *deploy) bool {
+	return d.mayHaveSkipped || w.since(d.progressAt) >= w.deadline
+}
+
 func (w *world) checkRolledBack(d *deploy) {
 	if w.instancesWith(func(t *task) bool { return t.isAvailable() && t.version != w.target() }) > 0 {
 		w.fail(violation{5, "a rollback ends while another version serves"})
@@ -14,7 +54,7 @@ func (w *world) checkRollbackOrder(t *task) {
 	isServing := func(o *task) bool { return o.serves && !o.isCutOff() && o.version != t.version }
 	isRetry := func(o *task) bool { return o != t && o.version == t.version }
 	isRollback := w.latest().State == rollingBack && t.version == w.target() && !w.phase.isBlueGreen
-	if !isRollback || !w.hasTask(t.Instance, isServing) || w.hasTask(t.Instance, isRetry) {
+	if !isRollback || w.mayHaveSkipped(w.latest()) || !w.hasTask(t.Instance, isServing) || w.hasTask(t.Instance, isRetry) {
 		return
 	}
 	isAhead := func(o *task) bool {

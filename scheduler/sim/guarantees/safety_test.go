@@ -12,7 +12,6 @@ const unreadyGrace = time.Minute
 
 // checkStep checks what must hold after every step. previous is the rollout before it.
 func (w *world) checkStep(previous *record.Rollout) {
-	w.observeRescue()
 	for _, t := range w.tasks {
 		if t.isNew {
 			w.checkStart(t)
@@ -60,7 +59,8 @@ func (w *world) isAbandoned(t *task) bool {
 		return false
 	}
 	in := w.instances[t.Instance]
-	hasOpenedVolumes := w.service.hasVolumes && t.version == in.lastLaunched
+	mayFindItsData := t.version == in.lastLaunched || t.version == w.lastSucceeded() // despite a stopped rollback
+	hasOpenedVolumes := w.service.hasVolumes && mayFindItsData
 	return t.version != w.target() && t.version != w.lastSuccessful() && t.version != in.lastServed && !hasOpenedVolumes
 }
 
@@ -95,7 +95,9 @@ func (w *world) checkReady(t *task) {
 }
 
 // hasSets reports whether the traffic switches as a whole. A deploy that began paused has no old set.
-func (w *world) hasSets() bool { return w.phase.isBlueGreen && !w.latest().beganPaused }
+func (w *world) hasSets() bool {
+	return w.phase.isBlueGreen && !w.latest().beganPaused && !w.sharesTraffic
+}
 
 func (w *world) checkOneSet(t *task) {
 	if w.hasSets() && w.instancesWith(func(o *task) bool { return o.serves && o.version != t.version }) > 0 {

@@ -49,8 +49,14 @@ func (w *world) expectedVersion(t *task) version {
 		return d.version
 	case w.isStoppedByFailure(d) && !d.reached[t.Instance], w.isStoppedByFailure(d) && in.lastServed == d.version:
 		return in.lastServed
-	case d.State == failed && d.isUndone && in.isResuming && !w.service.hasVolumes:
-		return w.target()
+	case d.hasLeftInstances() && !w.service.hasVolumes:
+		if hasMoved := in.madeWayFor == w.target() || in.returnedTo == w.target(); hasMoved || in.isAdded {
+			return noVersion
+		}
+		if d.isRollback() && d.reached[t.Instance] && in.lastEnded != nil && in.lastEnded.version == d.version {
+			return noVersion // it may have had no other task
+		}
+		return in.lastServed
 	case d.State == rollingBack && last != nil && last.hasServed && in.lastLaunched == last.version:
 		return w.target()
 	}

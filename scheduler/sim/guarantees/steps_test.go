@@ -108,7 +108,11 @@ func (w *world) checkStepEnd(previous *record.Rollout) {
 	if isSuspended(previous) && isSuspended(w.rollout) {
 		w.fail(violation{5, "a paused deploy begins its next step"})
 	}
-	if w.size()-w.awaitedInstances(d.version, d.isInPlace()) < w.stepEnd(previous.Step) {
+	isAway := func(t *task) bool { return t.isCutOff() || w.awaitsReturn(t.Instance) }
+	hasObstacle := w.failedInstances() > 0 || w.mayHaveSkipped(d) || slices.ContainsFunc(w.tasks, isAway) ||
+		slices.ContainsFunc(w.agents, func(a *agent) bool { return w.service.hasVolumes && a.isDrained })
+	mayGoOn := d.isRollback() && d.State == inProgress && hasObstacle
+	if !mayGoOn && w.size()-w.awaitedInstances(d.version, d.isInPlace()) < w.stepEnd(previous.Step) {
 		w.fail(violation{6, "a step ends before its instances are ready"})
 	}
 	if step := w.canaryStep(previous); step != nil {

@@ -63,7 +63,7 @@ func (w *world) checkStop(t *task) {
 	if required == 0 || isBatch {
 		limit := w.maxUnavailable()
 		if isBatch || isUpdated || w.rollout != nil && t.version != w.target() {
-			limit = w.maxUnavailableInBatch() + w.toleratedInstances() + w.downInLaterSteps(t)
+			limit = w.maxUnavailableInBatch() + max(w.toleratedInstances()+w.downInLaterSteps(t), w.downBeforeRollback())
 		}
 		required = max(required, w.size()-limit-w.starvedInstances())
 	}

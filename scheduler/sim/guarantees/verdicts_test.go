@@ -15,13 +15,14 @@ func (w *world) checkVerdict(d *deploy, previous *record.Rollout) {
 	case d.State == superseded, w.isUndoing:
 	case d.was == inProgress:
 		w.checkFailure(d, previous)
-	case d.was == rollingBack && d.State == failed && !d.AwaitsBefore() && !w.mayTimeOut(d):
+	case d.was == rollingBack && d.State == failed && !d.AwaitsBefore() && !d.mayHaveSkipped && !w.mayTimeOut(d):
 		w.fail(violation{5, "a rollback fails through no fault of its version"})
 	}
-	if d.State == rolledBack || d.State == cancelled {
+	isBack := d.State == rolledBack || d.State == cancelled && d.isUndone
+	if isBack {
 		w.checkRolledBack(d)
 	}
-	if d.State == rolledBack || d.State == cancelled || d.State == succeeded && d.isRollback() {
+	if isBack || d.State == succeeded && d.isRollback() {
 		w.checkTrafficMoved()
 	}
 }
@@ -43,7 +44,7 @@ func (w *world) checkSuccess(d *deploy) {
 }
 
 func (w *world) checkFailurePause(previous *record.Rollout) {
-	if w.rollout.GetPaused() && !previous.GetPaused() && w.rollout.PauseFailure != "" {
+	if w.rollout.IsPaused() && !previous.IsPaused() && w.rollout.IsPausedByFailure() {
 		w.checkFailure(w.latest(), previous)
 	}
 }
@@ -51,13 +52,14 @@ func (w *world) checkFailurePause(previous *record.Rollout) {
 // checkFailure checks that a deploy has a reason to fail, and follows update.on_failure.
 func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 	isCanary := w.canaryStep(previous) != nil
-	needsOne := isCanary || w.failedInstances() >= w.size()
+	needsOne := isCanary || d.isRollback() || w.failedInstances() >= w.size()
 	hasTooManyFailures := w.failedInstances() > w.tolerated || needsOne && w.failedInstances() > 0
+	hasTooManyFailures = hasTooManyFailures || d.mayHaveSkipped
 	if !hasTooManyFailures && !w.exceedsStepFailures(previous) && !w.mayFail[d.version] && !w.mayTimeOut(d) {
 		w.fail(violation{4, "a deploy fails through no fault of its version"})
 	}
 	var onFailure any
-	if d.isBounce() || d.isRescue {
+	if d.isBounce() || d.isRollback() {
 		onFailure = "stop"
 	} else if d.version == secondVersion {
 		onFailure = w.phase.update["on_failure"]
@@ -66,9 +68,6 @@ func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 		onFailure = "stop"
 	}
 	isFollowed := (onFailure == "pause") == (d.State == inProgress) && (onFailure == nil) == d.isUndone
-	if d.mayBeRescue { // it either stops, or is undone
-		isFollowed = d.State != inProgress
-	}
 	if !isFollowed && !d.AwaitsBefore() {
 		w.fail(violation{5, "a failed deploy does not follow update.on_failure"})
 	}
@@ -141,7 +140,7 @@ func (w *world) overdueFailure() *violation {
 		return &violation{6, "a deploy goes on although its canary has failed a check"}
 	}
 	givenUp := count(slices.Collect(w.wanted), w.isGivenUp)
-	if givenUp > w.tolerated || w.rollout.Step == 0 && w.exceedsStepFailures(w.rollout) {
+	if givenUp > w.tolerated && !w.latest().isRollback() || w.rollout.Step == 0 && w.exceedsStepFailures(w.rollout) {
 		return &violation{6, "a deploy goes on beyond update.failures"}
 	}
 	hasRetries := func(t *task) bool {

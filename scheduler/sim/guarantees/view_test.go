@@ -24,14 +24,15 @@ var rolloutKey = record.RolloutKey(serviceKey)
 
 // view is what a user who watches the service has seen.
 type view struct {
-	job          *record.Job
-	rollout      *record.Rollout
-	deploys      []*deploy // by number
-	tasks        []*task   // the live ones, by instance and age
-	presumedLost []*task   // they count for nothing, unless they return
-	instances    [maxInstances]instance
-	obstructedAt time.Time // when isObstructed last held
-	changedAt    time.Time // of the last change of a task that is not crash-looping
+	job           *record.Job
+	rollout       *record.Rollout
+	deploys       []*deploy // by number
+	tasks         []*task   // the live ones, by instance and age
+	presumedLost  []*task   // they count for nothing, unless they return
+	instances     [maxInstances]instance
+	sharesTraffic bool      // a rollback has found too few of the old set ready, and the service has run two versions since
+	obstructedAt  time.Time // when isObstructed last held
+	changedAt     time.Time // of the last change of a task that is not crash-looping
 
 	upstreams       map[string]bool // of the load balancer, by task
 	balancerRequest string          // the last one
@@ -43,15 +44,12 @@ type deploy struct {
 	version version
 	was     record.DeployState // before this step
 
-	hasSucceeded   bool // even if it was rolled back or superseded later
-	isUndone       bool // its rollback has begun
-	keepsData      bool // it has failed after a new version may have started on a persistent volume
-	isSwitchedBack bool // the earlier set has got the traffic again
-	beganPaused    bool // nothing ran, so it moves all instances at once
-	isRescue       bool // it is a rollback, and none of the tasks that it has to replace is ready
-	mayBeRescue    bool // that is open: those tasks are unreachable, or ready and unready ones have left together
-	restoresSize   bool // its rollback must, since nothing else has changed the count
-	sizeBefore     int
+	hasSucceeded bool // even if it was rolled back or superseded later
+	isUndone     bool // its rollback has begun
+	keepsData    bool // it has failed after a new version may have started on a persistent volume
+	beganPaused  bool // nothing ran, so it moves all instances at once
+	restoresSize bool // its rollback must, since nothing else has changed the count
+	sizeBefore   int
 
 	promoted   uint32 // the steps before this one may end at once
 	isRejected bool   // by its gate
@@ -64,10 +62,13 @@ type deploy struct {
 	hasLostAllAgents bool      // which is not blamed on its version
 
 	// By instance, since it began:
-	reached  [maxInstances]bool // it got a task of the deploy's version, or made way for one
-	hadRoom  [maxInstances]bool // it had a process
-	hadPlace [maxInstances]bool // it had a task on an agent, even if that was lost
-	failures [maxInstances]int  // of tasks of the deploy's version
+	reached        [maxInstances]bool // it got a task of the deploy's version, or made way for one
+	hadRoom        [maxInstances]bool // it had a process
+	hadPlace       [maxInstances]bool // it had a task on an agent, even if that was lost
+	failures       [maxInstances]int  // of tasks of the deploy's version
+	wasDown        [maxInstances]bool // it has not served since before the rollback
+	mayHaveSkipped bool               // its rollback has had a reason to go on without an instance
+	returnFailures [maxInstances]int  // of tasks of the version that it returns to
 }
 
 func (d *deploy) isBounce() bool  { return d.Kind == record.DeployKind_DEPLOY_KIND_BOUNCE }
@@ -75,12 +76,32 @@ func (d *deploy) isInPlace() bool { return d.Kind == record.DeployKind_DEPLOY_KI
 
 // isComplete reports whether a deploy has succeeded, or was rolled back to the end.
 func (d *deploy) isComplete() bool {
-	return d.State == succeeded || d.State == rolledBack || d.State == cancelled
+	return d.State == succeeded || d.State == rolledBack || d.State == cancelled && d.isUndone
+}
+
+// isStoppedRollback reports whether the deploy of a rollback has ended halfway. Its version takes the place of the last
+// successful one.
+func (d *deploy) isStoppedRollback() bool {
+	return d.isRollback() && d.State.Terminal() && d.State != succeeded && !d.isUndone
+}
+
+// isRollingBack reports whether a rollback of either kind is in progress, or was before this step.
+func (d *deploy) isRollingBack() bool {
+	return d.was == rollingBack || d.State == rollingBack || d.isRollback() && (d.was == inProgress || d.State == inProgress)
+}
+
+// hasLeftInstances reports whether a rollback of either kind has stopped.
+func (d *deploy) hasLeftInstances() bool {
+
+	hasFailedReturn := d.State == failed && d.isUndone && !d.AwaitsBefore()
+	return d.isStoppedRollback() || hasFailedReturn
+
 }
 
 // owns reports whether a task runs the deploy's spec. A second deploy of a version replaces the tasks of the first.
 func (d *deploy) owns(t *task) bool {
-	return t.Deploy == d.Number || d.isInPlace() && t.version == d.version
+	keepsTasks := d.isInPlace() || d.Generation != 0
+	return t.Deploy == d.Number || keepsTasks && t.version == d.version
 }
 
 // isUnfinishedMove reports whether a deploy that replaces tasks was superseded.
@@ -151,10 +172,17 @@ func (v *view) instancesWith(matches func(*task) bool) (n int) {
 
 func (v *view) lastSuccessful() version {
 	for _, d := range slices.Backward(v.deploys) {
-		if d.State == failed && (d.isRescue || d.mayBeRescue) && !d.isUndone {
+		if d.State == succeeded || d.isStoppedRollback() {
 			return d.version
 		}
-		if d.State == succeeded || d.hasSucceeded && !d.isSwitchedBack && (d.State == superseded || d.State == failed) {
+	}
+	return noVersion
+}
+
+// lastSucceeded is like lastSuccessful, but ignores rollbacks that have stopped.
+func (v *view) lastSucceeded() version {
+	for _, d := range slices.Backward(v.deploys) {
+		if d.State == succeeded {
 			return d.version
 		}
 	}

@@ -41,5 +41,5 @@ func (w *world) mayWait(instance uint32) bool {
 
 // isSuspended reports whether a deploy is paused, or lacks its pulse.
 func isSuspended(r *record.Rollout) bool {
-	return r.GetPaused() || r.GetPulseMissed() && r.Phase != returning
+	return r.IsPaused() || r.GetPulseMissed() && r.Phase != returning
 }

@@ -53,9 +53,9 @@ func (w *world) traceState() {
 		return
 	}
 	w.tracef("  = %d instances wanted, %d agents free; %s", w.job.GetInstances(), count(w.agents, w.isFree),
-		w.job.GetStopWait())
+		w.job.GetWait().Describe())
 	if r := w.rollout; r != nil {
-		w.tracef("  = deploy %d: %s, step %d, paused: %t", r.Deploy, r.Phase, r.Step, r.Paused)
+		w.tracef("  = deploy %d: %s, step %d, paused: %t", r.Deploy, r.Phase, r.Step, r.IsPaused())
 	}
 	for _, t := range w.tasks {
 		w.tracef("  = %s", t)

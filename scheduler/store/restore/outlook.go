@@ -300,7 +300,7 @@ func (f *forecast) addDeploysAndWebhooks() {
 		case *record.Rollout:
 			if m.Phase != record.RolloutPhase_ROLLOUT_PHASE_KEEPING && f.before[key] != nil {
 				phase := strings.ToLower(strings.TrimPrefix(m.Phase.String(), "ROLLOUT_PHASE_"))
-				if j, _ := f.after[record.JobKey(m.Job)].(*record.Job); m.Paused || j.GetPaused() {
+				if j, _ := f.after[record.JobKey(m.Job)].(*record.Job); m.IsPaused() || j.GetPaused() {
 					phase = "paused"
 				}
 				f.out.Deploys = append(f.out.Deploys, Deploy{Job: m.Job, Deploy: m.Deploy, Phase: phase})
