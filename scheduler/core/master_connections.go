@@ -22,11 +22,6 @@ func (s *state) isConnected(agent string) bool { return s.connections.State(agen
 // areAgentsRecovering reports whether the last list of agents was incomplete, since a new master waited for some.
 func (s *state) areAgentsRecovering() bool { return s.connections.Any(connection.State.IsRecovering) }
 
-// isAnyAgentAway reports in constant time whether any agent is absent or unreachable.
-func (s *state) isAnyAgentAway() bool {
-	return len(s.absent)+len(s.unreachable.byAgent) > 0 || s.connections.Any(connection.State.IsGivenUp)
-}
-
 // applyToAgent reports an event of an agent's connection.
 func (m *master) applyToAgent(id string, e connection.Event) {
 	t := m.connections.Apply(id, e)

@@ -48,7 +48,7 @@ func TestOutage_EndsOnceTheClusterHasShrunk(t *testing.T) {
 		require.Nil(t, c.core.cluster.Outage, name)
 		require.Zero(t, c.countInState(taskUnreachable), name)
 		require.EqualValues(t, 2, c.core.jobByKey[frontend].rec.Instances, name)
-		require.False(t, c.core.isAnyAgentAway(), name)
+		require.False(t, c.isAnyAgentAway(), name)
 	}
 }
 
@@ -133,12 +133,14 @@ func TestAbsence_TouchesRolloutsOnlyWhenItChanges(t *testing.T) {
 	c.seen = func(Ready) { touches = slices.Compact(append(touches, c.core.master.absenceTouchedAt)) }
 	c.run(10)
 	require.Equal(t, []int64{0}, touches)
-	require.False(t, c.core.isAnyAgentAway())
+	require.False(t, c.isAnyAgentAway())
 	c.runAway(10, false, "a0")
 	require.Len(t, touches, 2)
-	require.True(t, c.core.isAnyAgentAway())
+	require.True(t, c.isAnyAgentAway())
 	c.agent("a0").up = true
 	c.run(10)
 	require.Len(t, touches, 3)
-	require.False(t, c.core.isAnyAgentAway())
+	require.False(t, c.isAnyAgentAway())
 }
+
+func (c *cluster) isAnyAgentAway() bool { return len(c.core.absent)+len(c.core.givenUpAgents()) > 0 }
