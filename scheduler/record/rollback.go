@@ -97,7 +97,11 @@ func (h JobHistory) Rollback(requested uint32) Rollback {
 func (h JobHistory) defaultRollback() Rollback {
 	if r := h.Rollout; r != nil {
 		d := h.deploy(r.Deploy)
-		if r.Phase == RolloutPhase_ROLLOUT_PHASE_RETURNING || !h.carriesRollback(d) {
+		isReturning := r.Phase == RolloutPhase_ROLLOUT_PHASE_RETURNING
+		if isReturning && d.isRollback() && !d.WasEndedByPerson() { // 7f30900c has begun to undo it
+			return h.repeat(d)
+		}
+		if isReturning || !h.carriesRollback(d) {
 			return Rollback{Action: RollbackReverses, To: r.Back}
 		}
 		if r.Phase != RolloutPhase_ROLLOUT_PHASE_KEEPING {

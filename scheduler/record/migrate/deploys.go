@@ -35,18 +35,30 @@ func (s *snapshot) beginMissingRollout(j *job) {
 	s.store(Write{record.RolloutKey(j.rec.Key), j.rollout}, Write{record.JobKey(j.rec.Key), j.rec})
 }
 
-// upgradeWaits drops the texts that Record has turned into waits. It also drops the failures of a change in place,
-// which included those of instances that the change does not affect.
+// upgradeWaits drops the texts that Record has turned into waits.
 func (s *snapshot) upgradeWaits(j *job) {
 	if j.rec.WaitText != "" || j.rec.DependencyText != "" {
 		j.rec = proto.CloneOf(j.rec)
 		j.rec.WaitText, j.rec.DependencyText = "", ""
 		s.store(Write{record.JobKey(j.rec.Key), j.rec})
 	}
-	if len(j.rollout.GetFailures()) > 0 && j.target().rec.IsInPlace() {
-		j.rollout = proto.CloneOf(j.rollout)
-		j.rollout.Failures = nil
-		s.store(Write{record.RolloutKey(j.rec.Key), j.rollout})
+}
+
+// dropForeignFailures drops the failures that say nothing about the version that a rollout moves to. A return kept
+// those of its deploy, and a change in place counted instances that it does not affect.
+func (s *snapshot) dropForeignFailures(j *job) {
+	if j.rollout == nil {
+		return
+	}
+	r := proto.CloneOf(j.rollout)
+	if r.Phase == record.RolloutPhase_ROLLOUT_PHASE_RETURNING {
+		r.Failures, r.SidecarFailures, r.Skipped, r.LostAgents = nil, nil, nil, 0
+	} else if j.target().rec.IsInPlace() {
+		r.Failures = nil
+	}
+	if !proto.Equal(r, j.rollout) {
+		j.rollout = r
+		s.store(Write{record.RolloutKey(j.rec.Key), r})
 	}
 }
 

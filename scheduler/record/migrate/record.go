@@ -51,13 +51,22 @@ func Record(m record.Message) {
 			m.Dependency = &record.Wait{Detail: m.DependencyText}
 		}
 	case *record.Rollout:
-		if m.IsPaused() && strings.HasPrefix(m.PauseReason, record.FailurePausePrefix) {
-			m.Pause = record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE
-		}
+		upgradeRollout(m)
 	case *record.Volume:
 		if m.Abandoned && m.AbandonedAt == 0 { // volumes that were created together were abandoned together
 			m.AbandonedAt = m.CreatedAt
 		}
+	}
+}
+
+func upgradeRollout(r *record.Rollout) {
+	if r.IsPaused() && strings.HasPrefix(r.PauseReason, record.FailurePausePrefix) {
+		r.Pause = record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE
+	}
+	isStable := r.Phase == record.RolloutPhase_ROLLOUT_PHASE_BAKING ||
+		r.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || r.Phase == record.RolloutPhase_ROLLOUT_PHASE_PROMOTION
+	if isStable {
+		r.Reached = max(r.Reached, r.Phase)
 	}
 }
 

@@ -42,6 +42,7 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], n
 		s.recordInstances(j)
 		s.beginMissingRollout(j)
 		s.upgradeWaits(j)
+		s.dropForeignFailures(j)
 		s.recordOrigins(j)
 		s.sizeTasks(j)
 		s.markRetiredExecutors(j)
