@@ -1,11 +1,13 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/rotation"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -18,7 +20,8 @@ func (j *job) forbidsDowngrade(from, to *class) bool {
 	if j.kind() != api.KindService || !to.isStateful() {
 		return false
 	}
-	if isDecided := from.spec.Update.OnFailure == api.FailureRollsBack; isDecided {
+	isDecided := from.isStateful() && from.spec.Update.OnFailure == api.FailureRollsBack // the default without volumes
+	if isDecided {
 		return false
 	}
 	isUpgrade := func(writer reconcile.Version) bool {
@@ -30,7 +33,30 @@ func (j *job) forbidsDowngrade(from, to *class) bool {
 	}
 	// The instances have forgotten the versions up to the stable one.
 	isStableUpgrade := isUpgrade(j.stableVersion()) && j.deploy(j.rec.Stable).class.isStateful()
-	return isStableUpgrade || slices.ContainsFunc(j.slots, func(s *slot) bool { return isUpgrade(s.lastWriter()) })
+	hasNewerData := func(s *slot) bool {
+		if writer := s.lastWriter(); writer != reconcile.None {
+			return isUpgrade(writer)
+		}
+		return isStableUpgrade
+	}
+	hasOtherVolumes := len(j.slots) == 0 || j.rec.Instances == 0
+	return hasOtherVolumes && isStableUpgrade || slices.ContainsFunc(j.slots, hasNewerData)
+}
+
+// otherVolumes returns an instance whose volumes a deploy of the job's spec would give to another version, after a
+// deploy or rollback has stopped halfway. version is None if there is none.
+func (j *job) otherVolumes() (number int, version reconcile.Version) {
+	target := j.target()
+	if !target.class.isStateful() || !rotation.IsStopped(target.rec, j.stableRecord()) {
+		return j.newerVolumes()
+	}
+	for i, s := range j.slots[:min(len(j.slots), int(j.rec.Instances))] {
+		opener := cmp.Or(s.state().Volumes, j.stableVersion())
+		if cl := j.classOf(opener); cl != nil && cl.isStateful() && !cl.deploy.runsLike(target) {
+			return i, opener
+		}
+	}
+	return j.newerVolumes()
 }
 
 // keepsData reports whether a rollout that fails stays as it is, since a rollback would downgrade data.

@@ -195,8 +195,65 @@ func TestVolumeData_AGroupLeavesItsFailedDatabase(t *testing.T) {
 	c.failDeploys(2)
 	c.must(groupOf(c.service(firstMember, 1), c.versionOf(2, noRetries)))
 	c.run(120)
-	require.True(t, c.lastGroup().State.Terminal())
+	require.Equal(t, deployFailed, c.lastGroup().State)
 	require.NotContains(t, c.records, record.JobKey(firstMember))
 	require.Equal(t, deployFailed, c.latestOf(database).State)
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(database))
+}
+
+func TestVolumeData_TheDefaultOfASpecWithoutVolumesIsNoDecision(t *testing.T) {
+	c := newDatabase(t)
+	c.failDeploys(2)
+	c.must(c.versionOf(2, noRetries))
+	c.must(PauseJob{Job: database})
+	c.failDeploys(3)
+	c.must(c.service(database, 1, `"instances":3`, noRetries))
+	c.must(ResumeJob{Job: database})
+	c.run(120)
+	require.Equal(t, deployFailed, c.latestOf(database).State)
+	require.NotEqual(t, []uint32{1, 1, 1}, c.servedDeploys(database))
+}
+
+func TestVolumeData_ABounceDoesNotContinueWhatHasStopped(t *testing.T) {
+	for name, begin := range map[string]func(c *storageCluster){
+		"deploy": func(c *storageCluster) {
+			c.failDeploys(2)
+			c.must(c.versionOf(2, noRetries))
+		},
+		"rollback": func(c *storageCluster) {
+			c.must(c.versionOf(2, noRetries))
+			c.run(60)
+			c.failDeploys(3)
+			c.must(RollBack{Job: database})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newDatabase(t)
+			begin(c)
+			c.run(60)
+			c.repairAll()
+			c.run(120)
+			require.Equal(t, deployFailed, c.latestOf(database).State)
+			require.Contains(t, c.try(Bounce{Job: database}), "on the volumes of instance 1")
+		})
+	}
+}
+
+func TestVolumeData_ForgetsAVersionThatAStoppedRollbackHasLeftEverywhere(t *testing.T) {
+	c := newDatabase(t)
+	c.must(c.versionOf(2, noRetries))
+	c.run(60)
+	j := c.core.jobByKey[database]
+	c.fails = func(uint32) bool { return j.isReadyOn(1, 3) } // so the last instance fails
+	c.submit(RollBack{Job: database})
+	c.run(60)
+	c.repairAll()
+	c.run(120)
+	require.Equal(t, deployFailed, c.latestOf(database).State)
+	require.Equal(t, []uint32{3, 3, 3}, c.servedDeploys(database))
+
+	c.startWith(4, isFetching, fetchFails)
+	c.must(c.versionOf(3, noRetries))
+	c.run(120)
+	require.Equal(t, deployRolledBack, c.latestOf(database).State)
 }

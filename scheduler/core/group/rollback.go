@@ -72,6 +72,8 @@ func (m Member) undoChange(g *record.Group) (kind Kind, reason string) {
 		return Remove, ""
 	case d.StaysFailed && wasReversedByGroup:
 		return GiveUp, "is not rolled back: " + d.Reason
+	case d.StaysFailed && m.KeepsData:
+		return GiveUp, keepsDataReason
 	case d.StaysFailed:
 		return Leave, d.Reason
 	case m.IsBack && d.hasFailed() && !m.Inherited: // it has undone itself
