@@ -187,7 +187,8 @@ func (g *liveRollout) addDeadline(out *api.Rollout) {
 		step = steps.Step{}
 	}
 	deadline := rollout.DeadlineOf(g.rec, g.policy, step)
-	isRunning := deadline.StoppedBy() == rollout.None && (!g.v.Leads || g.v.Observed.Subscribed)
+	isBriefStop := deadline.StoppedBy() == rollout.Grace
+	isRunning := (deadline.StoppedBy() == rollout.None || isBriefStop) && (!g.v.Leads || g.v.Observed.Subscribed)
 	switch stop := rollout.DescribeStop(deadline.StoppedBy()); {
 	case g.mesosAwaySince != nil && g.needsMesos():
 		out.Waits = staleness.MesosAway(*g.mesosAwaySince) + "; update.deadline does not run meanwhile"
@@ -197,10 +198,12 @@ func (g *liveRollout) addDeadline(out *api.Rollout) {
 		out.Routine = false
 	case isRunning && rollout.HasDeadline(g.rec) && !g.rec.IsBefore():
 		since := g.timeoutStart()
-		out.Deadline = record.OptionalTime(deadline.DueAt(rollout.Clock{
-			Now: max(time.Now().UnixMilli(), deadline.SavedAt()), HasMaster: true,
-			ObservedSince: since, CountsFrom: max(since, g.v.Observed.DeadlineStarts[g.rec.Job]),
-		}))
+		clock := rollout.Clock{Now: max(time.Now().UnixMilli(), deadline.SavedAt()), HasMaster: true,
+			ObservedSince: since, CountsFrom: max(since, g.v.Observed.DeadlineStarts[g.rec.Job])}
+		if isBriefStop {
+			clock.CountsFrom = clock.Now
+		}
+		out.Deadline = record.OptionalTime(deadline.DueAt(clock))
 	}
 }
 
@@ -215,7 +218,7 @@ func (g *liveRollout) waitReason() string {
 	switch g.phase {
 	case record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
 		return describeBefore(g.v, g.v.Deploy(g.rec.Job, g.rec.Deploy))
-	case record.RolloutPhase_ROLLOUT_PHASE_MOVING:
+	case record.RolloutPhase_ROLLOUT_PHASE_MOVING, record.RolloutPhase_ROLLOUT_PHASE_FINISHING:
 		if len(g.slots) == 0 { // only the deploy of a per-agent service waits without instances
 			return cmp.Or(g.job.Uncovered, steps.NoAgents)
 		}
@@ -291,11 +294,15 @@ func (g *liveRollout) describeUnstable() string {
 }
 
 func (g *liveRollout) slotWaitReason(i int) string {
-	s, upstreams := &g.slots[i], g.v.Upstreams(g.rec.Job)
+	s := &g.slots[i]
+	var upstreams *record.Upstreams
+	if s.newest != nil {
+		upstreams = g.v.Upstreams(g.rec.Job)
+	}
 	evidence := rollout.Evidence{Number: g.job.InstanceAt(i), Old: s.newest}
 	if s.gen == g.wantedGen() {
 		evidence.Task, evidence.Old = s.newest, s.old
-		evidence.AwaitsBalancer = upstreams != nil && s.newest != nil && !upstreams.Has(s.newest.Id)
+		evidence.AwaitsBalancer = upstreams != nil && !upstreams.Has(s.newest.Id)
 	}
 	if !g.isRollingBack() {
 		evidence.Ended = s.ended
