@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -188,6 +189,17 @@ func (s secretHandlers) isUnchanged(
 		}
 	}
 	return same == len(values)
+}
+
+func (s secretHandlers) openField(v *engine.View, secret string, f *record.SecretField) ([]byte, error) {
+	key := record.SealedKey(secret, f.Name, f.Set)
+	return s.Keys().Open(key, v.Sealed(key))
+}
+
+// hasValue reports whether a field of a secret can be read, and has a value.
+func (s secretHandlers) hasValue(v *engine.View, secret string, f *record.SecretField, value []byte) bool {
+	stored, err := s.openField(v, secret, f)
+	return err == nil && subtle.ConstantTimeCompare(stored, value) == 1
 }
 
 func (s secretHandlers) removeSecret(ctx context.Context, in *removeSecretInput) (*opResponse[api.Changed], error) {

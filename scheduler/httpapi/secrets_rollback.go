@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"crypto/subtle"
 	"fmt"
 	"net/http"
 	"slices"
@@ -102,15 +101,4 @@ func (s secretHandlers) changeBetween(
 		}
 	}
 	return change, nil
-}
-
-func (s secretHandlers) openField(v *engine.View, secret string, f *record.SecretField) ([]byte, error) {
-	key := record.SealedKey(secret, f.Name, f.Set)
-	return s.Keys().Open(key, v.Sealed(key))
-}
-
-// hasValue reports whether a field of a secret can be read, and has a value.
-func (s secretHandlers) hasValue(v *engine.View, secret string, f *record.SecretField, value []byte) bool {
-	stored, err := s.openField(v, secret, f)
-	return err == nil && subtle.ConstantTimeCompare(stored, value) == 1
 }
