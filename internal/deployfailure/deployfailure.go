@@ -56,7 +56,7 @@ func toBlame(d *api.Deploy, tasks []api.Task) []api.Task {
 	if neverReady := filter(started, func(t *api.Task) bool { return t.ReadyAt == nil }); len(neverReady) > 0 {
 		return neverReady
 	}
-	if len(started) < len(tasks) {
+	if len(started) < len(tasks) || d.EndedBy != "" {
 		return nil
 	}
 	return started

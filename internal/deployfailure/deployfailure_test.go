@@ -16,4 +16,5 @@ func TestToBlame_SparesHealthyTasksIfOthersWereNotPlaced(t *testing.T) {
 	pending := api.Task{ID: "pending", State: "pending"}
 	require.Equal(t, []api.Task{healthy}, toBlame(failed, []api.Task{healthy}), "as after a canary's check")
 	require.Empty(t, toBlame(failed, []api.Task{healthy, pending}))
+	require.Empty(t, toBlame(&api.Deploy{State: api.DeployRollingBack, EndedBy: "ann"}, []api.Task{healthy}))
 }
