@@ -90,6 +90,7 @@ var withinCore = map[string][]string{
 	"scheduler/core/group":     {"scheduler/core/steps"},
 	"scheduler/core/instance":  {"scheduler/core/reconcile"},
 	"scheduler/core/reconcile": {"scheduler/core/disruption"},
+	"scheduler/core/rollout":   {"scheduler/core/service", "scheduler/core/steps"},
 	"scheduler/core/service":   {"scheduler/core/instance", "scheduler/core/reconcile"},
 	"scheduler/core/rerun":     {"scheduler/core", "scheduler/core/flow"},
 }

@@ -96,7 +96,10 @@ func (s *state) addFault(j *job, w *rollout.Waits) {
 // suffersOutage reports whether a mass outage may be why the instances of a service do not become ready. A per-agent
 // service may have caused it, so that is not assumed while it has any agent left.
 func (s *state) suffersOutage(j *job) bool {
-	return s.cluster.Outage != nil && (!j.isPerAgent() || s.lacksAgentsInOutage(j))
+	if s.cluster.Outage == nil {
+		return false
+	}
+	return s.lacksAgentsInOutage(j) || !j.isPerAgent() && !s.outageState().IsSettled(s.now)
 }
 
 // fitsNoAgent reports whether no agent's return would help a class that a job's deploy needs.

@@ -81,7 +81,7 @@ func (ro *rollouts) canSwitchBack(r *jobRollout) bool {
 	return ready >= min(max(prev.spec.Keeps(size), 1), size)
 }
 
-// switchBack points the endpoints to the old set. If it shares them, the instances return one by one, as after any deploy.
+// switchBack points the endpoints to the old set. If it shares them, the instances return one by one.
 func (ro *rollouts) switchBack(r *jobRollout, isShared bool) {
 	j, back := r.job, r.rec.Back
 	ro.restoreInstanceCount(r)
@@ -110,16 +110,9 @@ func (ro *rollouts) rejoinOldSet(r *jobRollout) {
 				continue
 			}
 			t.announced = false
-			if t.rec.Ready && !ro.awaitsRoute(t) && ro.isConfirmed(t) {
-				continue
+			if isReachable := t.rec.Ready && !ro.awaitsRoute(t) && ro.isConfirmed(t); !isReachable {
+				ro.tasks.treatAsStarting(t)
 			}
-			rec := ro.editTask(t)
-			if rec.Ready {
-				rec.Ready, rec.Proven = false, true
-				rec.EditWaits().ProvenAt = ro.now
-				ro.timers.add(timer{at: ro.now + 1, kind: timerReady, task: t})
-			}
-			rec.ReadyAt = 0
 		}
 	}
 }

@@ -73,10 +73,7 @@ func (ro *rollouts) describeInstance(r *jobRollout, number uint32, isDue bool) r
 	if isDue {
 		in.Blocker = cmp.Or(ro.excuseOf(r, number), in.Blocker)
 	}
-	if r.isRollback() {
-		in.IsDown = s.serving() == nil
-		in.WasDown = r.wasDown(s)
-	}
+	in.WasDown = r.isRollback() && r.wasDown(s)
 	return in
 }
 
@@ -125,7 +122,7 @@ func (r *jobRollout) hasRelapsed(s *slot) bool {
 func (ro *rollouts) describeStep(r *jobRollout, d *description) {
 	j, step := r.job, d.Step(r.rec)
 	if r.isRollback() {
-		d.Budget = r.rollbackBudget(step)
+		d.Budget, d.Repetitions = r.rollbackBudget(step), r.countRepetitions()
 	}
 	switch {
 	case !d.IsStable(r.rec):

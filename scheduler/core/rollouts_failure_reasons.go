@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -52,8 +53,11 @@ func (ro *rollouts) explainFailure(r *jobRollout, d *description, f rollout.Fail
 			deadline, ro.describeBlocked(j, f.Instances))
 	case rollout.BudgetSpent:
 		cause = "it can skip no more instances within the disruption budget: " + ro.describeSkipped(r, f.Instances)
+	case rollout.WorksNowhere:
+		cause = "its version has failed on each instance that it has tried: " + ro.describeSkipped(r, f.Instances)
 	case rollout.LeftBehind:
-		cause = "it has skipped " + english.Count(len(f.Instances), "instance") + ": " + ro.describeSkipped(r, f.Instances)
+		count := english.Count(len(f.Instances), "instance")
+		cause = "it has skipped " + count + ": " + ro.describeSkipped(r, f.Instances)
 	case rollout.HookFailed, rollout.HookLate:
 		panic("core: update.before fails in advanceBefore")
 	}
@@ -141,8 +145,12 @@ func (r *jobRollout) explainUnfinished(d *description) (string, api.Diagnosis) {
 
 // describeStopped returns a suffix for the reason of a rollback that has not moved all instances.
 func (j *job) describeStopped() string {
-	return strings.TrimSuffix("; "+j.describeMix(int(j.rec.Instances)), "; ") +
-		fmt.Sprintf("; `perigee rollback %s` continues the rollback", j.rec.Key)
+	advice := fmt.Sprintf("; `perigee rollback %s` continues the rollback", j.rec.Key)
+	isBack := func(s *slot) bool { return s.ready(j.target().class.version()) != nil }
+	if !slices.ContainsFunc(j.slots, isBack) {
+		advice += ", but first check that its version can start, since no instance is ready on it"
+	}
+	return strings.TrimSuffix("; "+j.describeMix(int(j.rec.Instances)), "; ") + advice
 }
 
 func times(n int) string {

@@ -19,7 +19,11 @@ func (ro *rollouts) countFailure(t *task) {
 	if r == nil || !hasExited || t.rec.Infrastructure || t.stopping() {
 		return
 	}
-	if t.class.version() == r.goal().version() && !r.isBlameless(t.rec.Instance) {
+	switch {
+	case t.class.version() != r.goal().version(), r.isBlameless(t.rec.Instance):
+	case r.isRollback() && t.rec.ReadyAt == 0 && r.wasUnreadyBefore(t):
+		rollout.UseRetry(ro.editRollout(r), t.rec.Instance)
+	default:
 		rollout.CountFailure(ro.editRollout(r), t.rec.Instance)
 	}
 }

@@ -53,6 +53,7 @@ func (ro *rollouts) handleGateResponse(e GateResponse) {
 		cause := fmt.Sprintf("%s: the gate responded with stop: %s", r.step(int(j.rec.Instances)).Title(), msg)
 		ro.failDeploy(r, r.remedy(), cause, r.diagnoseGate("The gate stopped the deploy", msg))
 	default:
+		msg = cmp.Or(msg, "it says to wait")
 		if r.rec.GateResponse != msg {
 			ro.editRollout(r).GateResponse = msg
 			ro.emitDeploy(j, r.deploy, "deploy.gate_waits", msg)

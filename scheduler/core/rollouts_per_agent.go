@@ -92,7 +92,11 @@ func (s *slot) wasTakenDown(since int64) bool {
 }
 
 // awaitsReturn reports whether a per-agent instance was taken down, and should serve again despite any failed attempts.
+// One whose room another job has taken may never.
 func (sv *services) awaitsReturn(s *slot) bool {
+	if t := s.blockedByAgent(); t != nil && s.state().Exit == instance.Stopped && sv.watchHealth(t).IsBroken() {
+		return false
+	}
 	return s.state().WasTakenDown() && !sv.isCrashLooping(s.newest())
 }
 

@@ -77,7 +77,8 @@ func lastFailure(r *jobRollout, instance uint32) string {
 // isUnregistered reports whether an instance's new task could serve, but its load balancer has not added it.
 func (r *jobRollout) isUnregistered(instance uint32) bool {
 	t := r.job.slot(instance).onVersion(r.goal().version())
-	return t != nil && r.job.upstreams != nil && t.rec.State == taskRunning && t.upstream != upstreamAdded && getsTraffic(t)
+	couldServe := t != nil && t.rec.State == taskRunning && getsTraffic(t)
+	return couldServe && r.job.upstreams != nil && t.upstream != upstreamAdded
 }
 
 // inheritedLimit returns 1 if a deploy stops first only for the earlier version, and that can spare one of n instances.

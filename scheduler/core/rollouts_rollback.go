@@ -99,14 +99,32 @@ func (r *jobRollout) countBack() (n int) {
 	return n
 }
 
-// wasDown reports whether an instance has not served since before a rollback.
+// wasDown reports whether an instance uses none of a rollback's budget.
 func (r *jobRollout) wasDown(s *slot) bool {
+	return s.serving() == nil && slices.ContainsFunc(s.live, r.wasUnreadyBefore)
+}
+
+// wasUnreadyBefore reports whether the instance of a task has not served since before a rollback. For a return, that
+// is also before an update stopped it: or each failed deploy could take down one instance, and its return another.
+func (r *jobRollout) wasUnreadyBefore(t *task) bool {
 	began := r.deploy.rec.CreatedAt
 	if r.job.isRollingBack() {
 		began = r.rec.StepAt
+		if state := r.job.slot(t.rec.Instance).state(); state.Exit == instance.MadeWay {
+			began = min(began, state.LeftAt)
+		}
 	}
-	wasUnready := func(t *task) bool { return t.rec.UnreadySince() < began }
-	return s.serving() == nil && slices.ContainsFunc(s.live, wasUnready)
+	return t.rec.UnreadySince() < began
+}
+
+// countRepetitions returns rollout.Service.Repetitions.
+func (r *jobRollout) countRepetitions() (n int) {
+	d := r.job.deploy(r.deploy.rec.From)
+	for d != nil && d.isStoppedRollback() && d.runsLike(r.deploy) {
+		n++
+		d = r.job.deploy(d.rec.From)
+	}
+	return n
 }
 
 // rollbackBudget returns how many instances a rollback may take down in a step.

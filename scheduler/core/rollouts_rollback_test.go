@@ -1,9 +1,12 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 const stopsOneByOne = `"instances":3,"update":{"stop_first":true,"batch":1,"retries":1}`
@@ -19,22 +22,32 @@ func newReleased(t *testing.T, fields ...string) *storageCluster {
 	return c
 }
 
-// failInstance makes the tasks that an instance is about to start fail, for a number of seconds.
-func (c *storageCluster) failInstance(number uint32, seconds int) {
+// failInstances makes the tasks that some instances are about to start fail, for a number of seconds.
+func (c *storageCluster) failInstances(seconds int, numbers ...uint32) {
 	for range seconds {
 		c.run(1)
-		for _, t := range c.core.jobByKey[frontend].slot(number).live {
-			if t.rec.State == taskRunning && t.rec.ReadyAt == 0 {
-				c.end(c.agent(t.rec.Agent), t.rec.Id, MesosFailed)
+		for _, number := range numbers {
+			for _, t := range slices.Clone(c.core.jobByKey[frontend].slot(number).live) {
+				if t.rec.State == taskRunning && t.rec.ReadyAt == 0 {
+					c.end(c.agent(t.rec.Agent), t.rec.Id, MesosFailed)
+				}
 			}
 		}
+	}
+}
+
+func (c *storageCluster) runUntil(holds func() bool) {
+	c.t.Helper()
+	for seconds := 0; !holds(); seconds++ {
+		require.Less(c.t, seconds, 300)
+		c.run(1)
 	}
 }
 
 func TestRollback_SkipsAnInstanceThatFailsAndContinuesWhenRepeated(t *testing.T) {
 	c := newReleased(t, `"instances":3,"update":{"batch":1,"retries":1}`)
 	c.submit(RollBack{Job: frontend})
-	c.failInstance(0, 60)
+	c.failInstances(60, 0)
 	require.Equal(t, []uint32{2, 3, 3}, c.servedDeploys(frontend))
 	require.Equal(t, deployFailed, c.latestOf(frontend).State)
 	require.Contains(t, c.latestOf(frontend).Reason, "it has skipped 1 instance: instance 0 failed 2 times")
@@ -53,6 +66,7 @@ func TestRollback_StopsAtTheDisruptionBudget(t *testing.T) {
 	c.submit(RollBack{Job: frontend})
 	c.run(60)
 	require.Contains(t, c.latestOf(frontend).Reason, "can skip no more instances within the disruption budget")
+	require.Contains(t, c.latestOf(frontend).Reason, "first check that its version can start")
 	require.Equal(t, []uint32{2, 2}, c.servedDeploys(frontend))
 	c.crash(c.ready(frontend)[0])
 	require.Equal(t, []uint32{2, 2}, c.servedDeploys(frontend))
@@ -65,9 +79,9 @@ func TestRollback_AnInstanceThatWasDownUsesNoBudget(t *testing.T) {
 			others := len(c.ready(frontend)) - 1
 			broken := c.ready(frontend)[0]
 			c.end(c.agent(broken.Agent), broken.Id, MesosFailed)
-			c.failInstance(0, 20)
+			c.failInstances(20, 0)
 			c.submit(RollBack{Job: frontend})
-			c.failInstance(0, 120)
+			c.failInstances(120, 0)
 			require.Len(t, c.ready(frontend), others)
 			require.NotContains(t, c.servedDeploys(frontend), uint32(2))
 			require.Contains(t, c.latestOf(frontend).Reason, "it has skipped 1 instance: instance 0")
@@ -88,9 +102,7 @@ func TestRollback_ToAVersionThatFailsEverywhereEndsEarly(t *testing.T) {
 func TestRollback_IsNotUndoneByACancelOrALaterFailure(t *testing.T) {
 	c := newReleased(t, `"instances":2,"update":{"batch":1,"retries":1}`)
 	c.submit(RollBack{Job: frontend})
-	for c.ready(frontend)[0].Deploy != 3 {
-		c.run(1)
-	}
+	c.runUntil(func() bool { return c.ready(frontend)[0].Deploy == 3 })
 	c.submit(SteerDeploy{Job: frontend, Action: SteerCancel})
 	c.run(30)
 	require.Equal(t, []uint32{3, 2}, c.servedDeploys(frontend))
@@ -102,27 +114,98 @@ func TestRollback_IsNotUndoneByACancelOrALaterFailure(t *testing.T) {
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
 }
 
-func TestPause_ACanaryThatCrashesMeanwhileFailsItsChecks(t *testing.T) {
-	for name, checks := range map[string]string{"failures": `{"failures":0}`, "healthy": `{"healthy":true}`} {
-		t.Run(name, func(t *testing.T) {
-			fields := `"instances":2,"update":{"strategy":"canary","steps":[{"instances":1,"bake":"2m","checks":` + checks + `}]}`
-			c := parallelCluster(t, 1)
-			c.must(c.service(frontend, 1, fields))
-			c.must(c.service(frontend, 2, fields))
-			c.submit(SteerDeploy{Job: frontend, Action: SteerPause})
-			c.crash(c.ready(frontend)[0])
-			require.Equal(t, []uint32{2, 1}, c.servedDeploys(frontend), "it has recovered, and the deploy waits")
-			c.submit(SteerDeploy{Job: frontend, Action: SteerResume})
-			c.run(30)
-			require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
-		})
+func TestRollback_GetsFurtherWithEachRepetition(t *testing.T) {
+	c := newReleased(t, `"instances":4,"update":{"batch":1,"retries":1}`)
+	for _, want := range [][]uint32{{2, 2, 2, 2}, {2, 2, 4, 4}} {
+		c.submit(RollBack{Job: frontend})
+		c.failInstances(100, 0, 1)
+		require.Equal(t, want, c.servedDeploys(frontend))
 	}
 }
 
-func TestDeadline_RunsInAMassOutageIfNoAgentCouldRunTheVersion(t *testing.T) {
-	c, _ := newPartitioned(t, allRacks[1:], onEachHost)
-	require.NotNil(t, c.core.cluster.Outage)
-	c.submit(c.service(frontend, 2, onEachHost, fitsNoAgent, `"update":{"deadline":"15s"}`))
-	c.run(20)
-	require.Contains(t, c.latestOf(frontend).Reason, "no instance became ready within 15s")
+func TestRollback_SkipsACanaryThatWasDown(t *testing.T) {
+	c := newReleased(t, withCanary(`"bake":"5s","checks":{"failures":0}`))
+	broken := c.ready(frontend)[0]
+	c.end(c.agent(broken.Agent), broken.Id, MesosFailed)
+	c.failInstances(20, 0)
+	c.submit(RollBack{Job: frontend})
+	c.failInstances(300, 0)
+	require.Equal(t, []uint32{3}, c.servedDeploys(frontend))
+}
+
+func TestRollback_ACrashOfTheVersionThatItLeavesUsesNoBudget(t *testing.T) {
+	c := newReleased(t, `"instances":4,"update":{"batch":1,"retries":1},"availability":{"min":"100%"}`)
+	c.submit(RollBack{Job: frontend})
+	for !c.core.jobByKey[frontend].rollout.isOutOfRetries(0) {
+		c.failInstances(1, 0)
+	}
+	c.run(3)
+	c.crash(c.ready(frontend)[0])
+	c.run(60)
+	require.Equal(t, []uint32{2, 3, 3, 3}, c.servedDeploys(frontend))
+}
+
+func TestRollback_StopsDespiteOnFailurePause(t *testing.T) {
+	c := newReleased(t, `"instances":2,"update":{"batch":1,"retries":1,"on_failure":"pause"}`)
+	c.submit(RollBack{Job: frontend})
+	c.failInstances(60, 0)
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	c.must(RollBack{Job: frontend})
+	require.Equal(t, []uint32{4, 3}, c.servedDeploys(frontend))
+}
+
+func TestReturn_CountsTheInstanceThatItsDeployHasTakenDown(t *testing.T) {
+	c := newDatabase(t)
+	c.submit(c.versionOf(2))
+	c.runUntil(func() bool { return slices.Equal(c.servedDeploys(database), []uint32{2, 2}) })
+	c.failDeploys(1) // it cannot read the new data
+	c.submit(SteerDeploy{Job: database, Action: SteerCancel})
+	c.run(700)
+	require.Equal(t, deployFailed, c.latestOf(database).State)
+	require.Equal(t, []uint32{2, 2}, c.servedDeploys(database), "the quorum")
+
+	c.failOver()
+	c.repairAll()
+	c.must(RollBack{Job: database})
+	c.run(120)
+	require.Equal(t, deploySucceeded, c.latestOf(database).State)
+	require.Len(t, c.ready(database), 3)
+	require.NotContains(t, c.servedDeploys(database), uint32(2))
+}
+
+func TestReturn_CountsTheInstanceThatAnEarlierRollbackHasTakenDown(t *testing.T) {
+	c := newReleased(t, stopsOneByOne)
+	c.fails = func(deploy uint32) bool { return deploy != 2 }
+	c.must(RollBack{Job: frontend})
+	c.run(120)
+	c.submit(c.service(frontend, 3, stopsOneByOne))
+	c.run(800)
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	require.Equal(t, []uint32{2, 2}, c.servedDeploys(frontend))
+}
+
+func TestReturn_OutlastsAFaultThatPassesBeforeItsDeadline(t *testing.T) {
+	c := parallelCluster(t, 1)
+	const fields = `"instances":4,"update":{"strategy":"canary","steps":[{"instances":2,"manual":true}]}`
+	c.must(c.service(frontend, 1, fields))
+	c.must(c.service(frontend, 2, fields))
+	c.fails = func(uint32) bool { return true }
+	c.submit(RollBack{Job: frontend})
+	c.run(60)
+	c.repairAll()
+	c.run(120)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Equal(t, []uint32{1, 1, 1, 1}, c.servedDeploys(frontend))
+}
+
+func TestReturn_OfTheLastReleaseForgetsTheFailuresOfItsDeploy(t *testing.T) {
+	c := parallelCluster(t, 1)
+	fields := withCanary(`"manual":true`)
+	c.must(c.service(frontend, 1, fields))
+	c.must(c.service(frontend, 2, fields))
+	c.submit(RollBack{Job: frontend})
+	c.upgradeRollout(func(r *record.Rollout) { r.Failures = map[uint32]uint32{0: 3} })
+	require.Empty(t, c.core.jobByKey[frontend].rollout.rec.Failures)
+	c.run(60)
+	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
 }

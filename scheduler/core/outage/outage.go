@@ -47,10 +47,16 @@ func (s State) EndsAt(c Cluster, now int64) int64 {
 	case areMostBack:
 		return now
 	case mayHaveShrunk:
-		return min(limit, max(s.LastLossAt, s.Return.Until)+ShrinkAfter)
+		return min(limit, s.settlesAt())
 	}
 	return limit
 }
+
+func (s State) settlesAt() int64 { return max(s.LastLossAt, s.Return.Until) + ShrinkAfter }
+
+// IsSettled reports whether the cluster has kept its size for so long that the loss is no passing fault, for a change
+// that has agents to run on.
+func (s State) IsSettled(now int64) bool { return s.settlesAt() <= now }
 
 // Return is the period in which agents return, one by one. Replacements wait for its end, or the first agents would be
 // filled with copies of the tasks that the others are about to bring back.

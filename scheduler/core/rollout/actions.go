@@ -97,6 +97,7 @@ const (
 	GateLate                     // the gate has not passed by its own deadline
 	Unfinished                   // the last step still waited for Service.Blocker at the deadline
 	BudgetSpent                  // a rollback can skip no more instances
+	WorksNowhere                 // the version of a rollback has failed on each instance that it has tried
 	LeftBehind                   // a rollback has moved all instances but those that it has skipped
 )
 

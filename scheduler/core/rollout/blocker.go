@@ -17,7 +17,7 @@ const (
 	Eviction   = record.Blocker_BLOCKER_EVICTION   // its volume is on a drained machine
 	Grace      = record.Blocker_BLOCKER_GRACE      // an old task takes the time to stop that its spec allows
 	Dependency = record.Blocker_BLOCKER_DEPENDENCY // another system is down
-	Unlisted   = record.Blocker_BLOCKER_UNLISTED   // the ServerSet has yet to return to the old set of a blue-green deploy
+	Unlisted   = record.Blocker_BLOCKER_UNLISTED   // the ServerSet has yet to return to a blue-green old set
 
 	Turn        = record.Blocker_BLOCKER_TURN          // it has no task yet, because its old task is still there
 	Capacity    = record.Blocker_BLOCKER_CAPACITY      // its task is pending

@@ -15,8 +15,9 @@ func DeadlineOf(rec *record.Rollout, p *steps.Policy, step steps.Step) Deadline 
 	if rec.Reached >= baking {
 		d.Limit += step.Bake.Millis()
 	}
+	hasBakedAgain := rec.StableAt > rec.ProgressAt
 	switch g := gateOf(step); {
-	case g != nil && rec.Phase == gate:
+	case g != nil && rec.Phase == gate && !hasBakedAgain:
 		d.Limit = g.Deadline.Millis()
 	case g != nil && rec.Reached == gate:
 		d.Limit += g.Deadline.Millis()

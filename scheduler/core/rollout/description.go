@@ -20,10 +20,8 @@ type Instance struct {
 	HasRelapsed bool
 	// KeepsOthers means that it has a task of another version that is meant to stay.
 	KeepsOthers bool
-
-	// These matter only to a rollback.
-	IsDown  bool // no task serves it
-	WasDown bool // and none has since before the rollback
+	// WasDown means that it has not served since before a rollback, and that no deploy which that undoes is the cause.
+	WasDown bool
 }
 
 // awaitsOldTask reports whether the instance goes on only once its old task may stop, or has ended.
@@ -98,6 +96,8 @@ type Service struct {
 	Works bool
 	// Budget is how many instances the rollout may take down.
 	Budget int
+	// Repetitions counts the rollbacks to the same spec that have stopped right before this one.
+	Repetitions int
 	// KeepsData reports whether the version has run on a persistent volume, so that only a person may roll it back. That
 	// is expensive to find out, and matters only after a failure.
 	KeepsData func() bool
@@ -116,6 +116,10 @@ type HookRun struct {
 	State record.RunState
 	// Allowance is how long it may take beyond the deadline, in ms.
 	Allowance int64
+}
+
+func (h HookRun) hasFailed() bool {
+	return h.State == record.RunState_RUN_STATE_FAILED || h.State == record.RunState_RUN_STATE_CANCELLED
 }
 
 // Conditions has what a stable step may still wait for. Times are Unix ms.

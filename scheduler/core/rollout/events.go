@@ -87,13 +87,18 @@ func Return(rec *record.Rollout, outcome record.DeployState, cause string, now i
 
 // CountFailure records that a task of the version has failed by its own fault.
 func CountFailure(rec *record.Rollout, instance uint32) {
+	UseRetry(rec, instance)
+	rec.StepFailures++
+}
+
+// UseRetry is CountFailure for an instance that was down before a rollback, and so fails none of its checks.
+func UseRetry(rec *record.Rollout, instance uint32) {
 	if rec.Failures == nil {
 		rec.Failures = map[uint32]uint32{}
 	}
 	if _, isCounted := rec.Failures[instance]; isCounted || len(rec.Failures) < maxFailures {
 		rec.Failures[instance]++
 	}
-	rec.StepFailures++
 }
 
 // CountSidecarFailure gives up an instance whose sidecar keeps failing: its executor has done the retrying.

@@ -10,15 +10,16 @@ import (
 
 // RemedyOf returns what becomes of a deploy if it fails now. A rollback is never undone.
 func RemedyOf(rec *record.Rollout, d *record.Deploy, p *steps.Policy, keepsData func() bool) Remedy {
-	mayUndo := rec.Back != 0 && !IsRollback(rec, d)
 	switch {
 	case rec.Phase == returning:
 		return Stop
 	case rec.Resumed:
 		return PauseJob
+	case IsRollback(rec, d):
+		return Stop
 	case p.OnFailure == api.FailurePauses:
 		return PauseDeploy
-	case p.OnFailure == api.FailureRollsBack && mayUndo && !keepsData():
+	case p.OnFailure == api.FailureRollsBack && rec.Back != 0 && !keepsData():
 		return Undo
 	}
 	return Stop
@@ -33,8 +34,7 @@ func (m *machine) fail(cause Cause, instances ...uint32) {
 func (m *machine) checkFailures() bool {
 	switch {
 	case m.rec.Phase == before:
-		state := m.Hook.State
-		return m.failIf(HookFailed, state == record.RunState_RUN_STATE_FAILED || state == record.RunState_RUN_STATE_CANCELLED)
+		return m.failIf(HookFailed, m.Hook.hasFailed())
 	case m.rec.Phase == keeping, m.isStalled(), AwaitsSwitchBack(m.rec, m.Job):
 		return false
 	case m.rec.IsPaused():
@@ -56,8 +56,7 @@ func (m *machine) failIf(cause Cause, applies bool, instances ...uint32) bool {
 // checkGivenUp applies the limit on instances that the rollout goes on without.
 func (m *machine) checkGivenUp() bool {
 	if m.isRollback() {
-		return m.failIf(BudgetSpent, m.hasSpentBudget(), numbersOf(m.GivenUp)...) ||
-			m.failIf(TooManyLost, HasLostTooMany(m.rec, m.Job, m.Policy))
+		return m.checkRollback()
 	}
 	if len(m.rec.Skipped) > m.Policy.Failures.AtMost(m.size()) { // agents have left, so a percentage tolerates fewer
 		m.edit().Skipped = nil
@@ -148,8 +147,9 @@ func (m *machine) isBakeSpoiled() bool {
 }
 
 // lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
+// A rollback skips a canary like any other instance.
 func (m *machine) lacksProof() bool {
-	isDecisive := m.step.IsCanary || m.step.Last()
+	isDecisive := m.step.Last() || m.step.IsCanary && !m.isRollback()
 	replacesTasks := m.step.Target() > 0 && !m.Deploy.IsInPlace()
 	return m.isStable && isDecisive && replacesTasks && !m.Works
 }

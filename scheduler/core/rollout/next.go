@@ -157,6 +157,7 @@ func (m *machine) wait(from record.RolloutPhase) {
 		m.do(QueryGate{})
 	case promotion:
 		if from != promotion {
+			NoteProgress(m.edit(), m.clock.Now)
 			m.do(Tell{News: AwaitsPromotion})
 		}
 	case finishing:

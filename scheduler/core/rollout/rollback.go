@@ -7,22 +7,51 @@ import "slices"
 // switchesSets reports whether the rollout starts a whole set, and then moves all traffic to it.
 func (m *machine) switchesSets() bool { return m.rec.Phase != returning && m.Policy.IsBlueGreen(m.rec) }
 
-// hasSpentBudget reports whether a rollback has to stop. Instances that were down before it use no budget.
-func (m *machine) hasSpentBudget() bool {
-	failed, takenDown := 0, 0
+// checkRollback stops a rollback that cannot go on, and reports whether the call is over.
+func (m *machine) checkRollback() bool {
+	if m.triesAgain() {
+		forgetFailures(m.edit())
+		m.do(Wake{At: m.clock.Now})
+		return true
+	}
+	return m.failIf(BudgetSpent, m.hasSpentBudget(), numbersOf(m.GivenUp)...) ||
+		m.failIf(WorksNowhere, m.worksNowhere(), numbersOf(m.GivenUp)...) ||
+		m.failIf(TooManyLost, HasLostTooMany(m.rec, m.Job, m.Policy))
+}
+
+// triesAgain reports whether a return gives instances new retries, rather than stop before its first deadline. Nobody
+// may be there to repeat it, and the fault that has failed the deploy may be about to pass.
+func (m *machine) triesAgain() bool {
+	hasTime := m.rec.Phase == returning && len(m.rec.Skipped) == 0
+	return hasTime && (m.hasSpentBudget() || m.worksNowhere() || m.isStable && m.leavesInstances())
+}
+
+// countGivenUp leaves out the instances that were down before the rollback.
+func (m *machine) countGivenUp() (all, takenDown int) {
 	for i := range m.GivenUp {
 		in := &m.GivenUp[i]
 		if in.WasDown {
 			continue
 		}
-		failed++
-		if in.IsDown || m.switchesSets() { // the switch would take it down
+		all++
+		if !in.KeepsOthers || m.switchesSets() { // the switch would take it down
 			takenDown++
 		}
 	}
+	return all, takenDown
+}
+
+func (m *machine) hasSpentBudget() bool {
+	_, takenDown := m.countGivenUp()
 	needsMore := m.Blocker == Budget && m.awaitsOnlyTurns()
-	failsEverywhere := !m.Works && failed > max(m.Budget, 1)
-	return takenDown > m.Budget || takenDown > 0 && takenDown == m.Budget && needsMore || failsEverywhere
+	return takenDown > m.Budget || takenDown > 0 && takenDown == m.Budget && needsMore
+}
+
+// worksNowhere reports whether the version has failed on so many instances that trying all would only take time. A
+// repetition tries the same ones first, so it may try more.
+func (m *machine) worksNowhere() bool {
+	failed, _ := m.countGivenUp()
+	return !m.Works && failed > max(m.Budget, 1)*(1+m.Repetitions)
 }
 
 // awaitsOnlyTurns reports whether each instance that the step waits for needs its old task to stop.

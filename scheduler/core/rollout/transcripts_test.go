@@ -66,7 +66,8 @@ func randomScript(seed uint64) string {
 	lines := []string{pick("deploy", "deploy", "rollback") + " 3 " + pick(updates...)}
 	for ready := 0; len(lines) <= commands; {
 		near := min(max(ready-r.IntN(2), 0), 2)
-		line := pick("ready", "ready", "ready", "wait", "wait", "wait", "block", "block", "block", "steer", "steer", "fault")
+		line := pick("ready", "ready", "ready", "wait", "wait", "wait",
+			"block", "block", "block", "steer", "steer", "fault")
 		switch line {
 		case "ready":
 			line = fmt.Sprint(near, " ready")
@@ -89,7 +90,7 @@ func randomScript(seed uint64) string {
 func TestRandomScripts_EndAndNeverUndoARollback(t *testing.T) {
 	const scripts = 500
 	const ending = "\n> fault none\n> 0 startup\n> 1 startup\n> 2 startup\n> resume"
-	const pulsedWait = "\n> pulse\n> wait 3m"
+	const pulsedWait = "\n> pulse\n> promote\n> wait 3m"
 	for i := range uint64(scripts) {
 		script := randomScript(i)
 		out := transcribe(t, script+ending+strings.Repeat(pulsedWait, 20))

@@ -162,7 +162,6 @@ func (w *world) setInstance(number int, words []string) {
 	}
 	in.WasDown = in.WasDown || slices.Contains(words, "was-down")
 	in.KeepsOthers = in.KeepsOthers && !in.WasDown && !slices.Contains(words, "down")
-	in.IsDown = !in.KeepsOthers
 }
 
 // undo begins the return. The instances that have moved now wait for their turn, and the others are back.
@@ -170,8 +169,9 @@ func (w *world) undo() {
 	rollout.Return(w.rec, record.DeployState_DEPLOY_STATE_ROLLED_BACK, "", w.clock.Now)
 	for i, in := range w.instances {
 		next := rollout.Instance{Number: in.Number, Blocker: rollout.Turn, KeepsOthers: in.Blocker == rollout.None}
-		next.IsDown, next.WasDown = !next.KeepsOthers, !next.KeepsOthers
-		if w.hasServed[i] = in.KeepsOthers; in.KeepsOthers {
+		next.WasDown = w.hasServed[i] && !next.KeepsOthers
+		w.hasServed[i] = in.KeepsOthers
+		if in.KeepsOthers {
 			next = rollout.Instance{Number: in.Number}
 		}
 		w.instances[i] = next
@@ -218,7 +218,7 @@ func (w *world) advance() {
 var (
 	causes = strings.Fields("HookFailed HookLate TooManyFailures TooManyLost SidecarFailed StepFailures " +
 		"BakeInterrupted NoProof ScaledToZero SettingsRefused NoProgress Flapping AgentsBlocked NoAgentsLeft GateLate " +
-		"Unfinished BudgetSpent LeftBehind")
+		"Unfinished BudgetSpent WorksNowhere LeftBehind")
 	remedies = strings.Fields("Stop Undo PauseDeploy PauseJob TakeOver")
 )
 
