@@ -71,7 +71,7 @@ var disturbances = []*disturbance{
 	{"pause-month", func(w *world) bool { return !w.job.Paused }, pauseForMonth},
 	{"zero-month", canScaleToZero, scaleToZeroForMonth},
 	{"deploy-count", hasCount, deployCount},
-	{"cancel", isDeploying, func(w *world) { w.undo(core.SteerDeploy{Job: serviceKey, Action: core.SteerCancel}) }},
+	{"cancel", isDeploying, cancel},
 	{"rollback", hasHistory, rollBack},
 	{"pause-job", func(w *world) bool { return !w.job.Paused }, pauseJob},
 	{"upgrade", canUpgrade, upgrade},

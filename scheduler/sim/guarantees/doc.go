@@ -18,6 +18,8 @@
 //
 //	go test ./scheduler/sim/guarantees -v -run Replay -guarantees.replay rolling/ordinary/full/drain-old+cancel
 //
+// TestDrills follows each rule of deadlines, steps and rollbacks to the minute, for the kinds of service that it concerns.
+//
 // TestRuns holds a run in each of its states, and applies every pair of disturbances. Its checks are in
 // runchecks_test.go, and its subtests are named STATE/EXECUTOR/DISTURBANCES.
 //
