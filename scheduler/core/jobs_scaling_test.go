@@ -205,7 +205,7 @@ func TestRemoval_SupersedesAScalingAndARollback(t *testing.T) {
 	require.Equal(t, deploySuperseded, j.rec.Scaling.GetState())
 
 	c = newScalingCluster(t)
-	c.submit(c.service(scaledJob, 2, `"instances":2`, `"update":{"strategy":"canary","steps":[{"instances":1,"manual":true}]}`))
+	c.submit(c.service(scaledJob, 2, withCanary(`"manual":true`)))
 	c.pass(minute)
 	c.failNewTasks(true)
 	c.submit(SteerDeploy{Job: scaledJob, Action: SteerCancel})

@@ -173,9 +173,15 @@ func (j *job) baseVersion(s *slot) reconcile.Version {
 	return j.stableVersion()
 }
 
-// hasFailedRollback reports whether the last deploy may have ended halfway back to the job's target.
+// hasFailedRollback reports whether the last deploy that has moved instances may have ended halfway back to the job's
+// target.
 func (j *job) hasFailedRollback() bool {
-	return j.latest().rec.State == deployFailed && j.target().rec.State == deploySucceeded
+	for _, d := range slices.Backward(j.deploys) {
+		if !d.rec.AwaitsBefore() {
+			return d.rec.State == deployFailed && j.target().rec.State == deploySucceeded
+		}
+	}
+	return false
 }
 
 // untilItsTurn returns the class that an instance without an established task runs until a deploy reaches it. It

@@ -27,6 +27,8 @@ var deadlineDrills = []drill{
 		deployStuck, wait(deadline/2), loseLeaderFor(2*deadline), failsAfter(deadline/2+time.Minute))}},
 	{"it stands for a lost machine", []string{"volumes/full", "stop-first:never-replace/full"}, phase{script: script(
 		hit(0, v1, cutPower), deploySecond, lasts(3*deadline), (*world).repairCluster, endsAs(succeeded))}},
+	{"it stands for the first machine that a new task loses", []string{"stop-first:never-replace/full"},
+		phase{script: script(deployStuck, hit(1, v2, cutPower), lasts(2*deadline))}},
 	{"it stands for a drained volume", []string{"volumes/full"}, phase{script: script(
 		hit(0, v1, drain), deploySecond, lasts(3*deadline), (*world).endDrains, endsAs(succeeded))}},
 	{"it stands for a grace period", []string{"stop-first:slow-stop/full"}, phase{update: fields{"deadline": "1m"},

@@ -195,7 +195,8 @@ func (w *world) stalledDeploy() *violation {
 	if w.latest().State == rollingBack && w.isHealthy(w.target()) {
 		return &violation{5, "a rollback to a healthy version stalls"}
 	}
-	mayHold := w.latest().version == secondVersion && (isHeld(w) || w.rollout.Phase == migrating) && w.rollout.Step >= w.latest().promoted
+	mayHold := w.latest().version == secondVersion && (isHeld(w) || w.rollout.Phase == migrating) &&
+		w.rollout.Step >= w.latest().promoted
 	if isDeploying(w) && !mayHold {
 		return &violation{4, "a deploy of a healthy version stalls"}
 	}

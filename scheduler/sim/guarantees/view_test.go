@@ -87,7 +87,8 @@ func (d *deploy) isStoppedRollback() bool {
 
 // isRollingBack reports whether a rollback of either kind is in progress, or was before this step.
 func (d *deploy) isRollingBack() bool {
-	return d.was == rollingBack || d.State == rollingBack || d.isRollback() && (d.was == inProgress || d.State == inProgress)
+	isMoving := d.was == inProgress || d.State == inProgress
+	return d.was == rollingBack || d.State == rollingBack || d.isRollback() && isMoving
 }
 
 // hasLeftInstances reports whether a rollback of either kind has stopped.
