@@ -19,7 +19,7 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 	case j.target().rec.AwaitsBefore():
 		return Result{}, rejectUnprepared(j.target())
 	}
-	if number, version := j.otherVolumes(); version != 0 {
+	if number, version := ds.otherVolumes(j); version != 0 {
 		return Result{}, conflict("a bounce would start deploy %d on the volumes of instance %d, which deploy %d has "+
 			"opened: deploy the version that %s should run, or roll it back", j.rec.Deploy, number, version, j.rec.Key)
 	}

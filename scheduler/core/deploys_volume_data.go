@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -16,7 +17,8 @@ import (
 
 // forbidsDowngrade reports whether Perigee must leave it to a person to take a service from one spec back to an earlier
 // one. It decides both for a failed deploy and for a failed group.
-func (j *job) forbidsDowngrade(from, to *class) bool {
+func (s *state) forbidsDowngrade(from, to *class) bool {
+	j := from.job
 	if j.kind() != api.KindService || !to.isStateful() {
 		return false
 	}
@@ -24,44 +26,54 @@ func (j *job) forbidsDowngrade(from, to *class) bool {
 	if isDecided {
 		return false
 	}
-	isUpgrade := func(writer reconcile.Version) bool {
-		if writer <= to.version() {
-			return false
+	for _, slot := range s.slotsWithVolumes(j) {
+		writer := cmp.Or(slot.lastWriter(), j.stableVersion()) // instances forget the versions up to the stable one
+		if writer > to.version() && differsInData(j.classOf(writer), to) {
+			return true
 		}
-		cl := j.classOf(writer)
-		return cl == nil || !equalExcept(*cl.unit.Full, *to.unit.Full, (*api.Spec).ClearInPlace)
 	}
-	// The instances have forgotten the versions up to the stable one.
-	isStableUpgrade := isUpgrade(j.stableVersion()) && j.deploy(j.rec.Stable).class.isStateful()
-	hasNewerData := func(s *slot) bool {
-		if writer := s.lastWriter(); writer != reconcile.None {
-			return isUpgrade(writer)
+	return false
+}
+
+// differsInData reports whether a class, which is nil if it is no longer kept, may write other data than another.
+func differsInData(cl, other *class) bool {
+	return cl == nil || cl.isStateful() && !equalExcept(*cl.unit.Full, *other.unit.Full, (*api.Spec).ClearInPlace)
+}
+
+// slotsWithVolumes yields the instance of each volume of a job, even if it is scaled away.
+func (s *state) slotsWithVolumes(j *job) iter.Seq2[uint32, *slot] {
+	return func(yield func(uint32, *slot) bool) {
+		set := s.storage.byJob[j.rec.Key]
+		if set == nil {
+			return
 		}
-		return isStableUpgrade
+		for _, v := range set.all {
+			if !yield(v.rec.Instance, j.slot(v.rec.Instance)) {
+				return
+			}
+		}
 	}
-	hasOtherVolumes := len(j.slots) == 0 || j.rec.Instances == 0
-	return hasOtherVolumes && isStableUpgrade || slices.ContainsFunc(j.slots, hasNewerData)
 }
 
 // otherVolumes returns an instance whose volumes a deploy of the job's spec would give to another version, after a
 // deploy or rollback has stopped halfway. version is None if there is none.
-func (j *job) otherVolumes() (number int, version reconcile.Version) {
+func (s *state) otherVolumes(j *job) (number int, version reconcile.Version) {
 	target := j.target()
 	if !target.class.isStateful() || !rotation.IsStopped(target.rec, j.stableRecord()) {
 		return j.newerVolumes()
 	}
-	for i, s := range j.slots[:min(len(j.slots), int(j.rec.Instances))] {
-		opener := cmp.Or(s.state().Volumes, j.stableVersion())
-		if cl := j.classOf(opener); cl != nil && cl.isStateful() && !cl.deploy.runsLike(target) {
-			return i, opener
+	for number, slot := range s.slotsWithVolumes(j) {
+		opener := cmp.Or(slot.state().Volumes, j.stableVersion())
+		if opener != reconcile.None && differsInData(j.classOf(opener), target.class) {
+			return int(number), opener
 		}
 	}
 	return j.newerVolumes()
 }
 
 // keepsData reports whether a rollout that fails stays as it is, since a rollback would downgrade data.
-func (r *jobRollout) keepsData() bool {
-	return r.fallback() != nil && r.job.forbidsDowngrade(r.deploy.class, r.fallback().class)
+func (ro *rollouts) keepsData(r *jobRollout) bool {
+	return r.fallback() != nil && ro.forbidsDowngrade(r.deploy.class, r.fallback().class)
 }
 
 // describeKeptData says why a rollout is not rolled back, and what a person can do. It follows "not rolled back, ".

@@ -145,7 +145,7 @@ func TestVolumeData_ALostAgentMayHaveStartedTheCommand(t *testing.T) {
 			c := newDatabase(t)
 			c.startWith(2, isFetching, Update{State: state, Source: SourceMaster})
 			c.must(c.versionOf(2, oneRetry+artifact))
-			require.True(t, c.core.jobByKey[database].rollout.keepsData())
+			require.True(t, c.core.rollouts.keepsData(c.core.jobByKey[database].rollout))
 		})
 	}
 }
@@ -155,10 +155,10 @@ func TestVolumeData_ADisconnectedAgentMayHaveStartedTheCommand(t *testing.T) {
 	c.startWith(2, isFetching)
 	c.must(c.versionOf(2, oneRetry+artifact))
 	j := c.core.jobByKey[database]
-	require.False(t, j.rollout.keepsData())
+	require.False(t, c.core.rollouts.keepsData(j.rollout))
 	c.agent(j.slot(0).live[0].rec.Agent).up = false
 	c.run(5)
-	require.True(t, j.rollout.keepsData())
+	require.True(t, c.core.rollouts.keepsData(j.rollout))
 }
 
 func TestVolumeData_CountsAnEarlierFailedDeployUntilItIsRolledBack(t *testing.T) {
@@ -256,4 +256,22 @@ func TestVolumeData_ForgetsAVersionThatAStoppedRollbackHasLeftEverywhere(t *test
 	c.must(c.versionOf(3, noRetries))
 	c.run(120)
 	require.Equal(t, deployRolledBack, c.latestOf(database).State)
+}
+
+func TestVolumeData_CountsInstancesThatAreScaledAway(t *testing.T) {
+	c := newDatabase(t)
+	c.must(c.versionOf(2, noRetries))
+	c.run(60)
+	c.failDeploys(3)
+	c.must(RollBack{Job: database})
+	c.repairAll()
+	c.run(120)
+	c.must(ScaleJob{Job: database, Instances: 1})
+	c.expireTasks()
+	require.Contains(t, c.try(Bounce{Job: database}), "on the volumes of instance 1")
+
+	c.startWith(4, isFetching, fetchFails)
+	c.must(c.service(database, 1, noRetries, `"instances":1,"volumes":[`+dataVolume+`]`, `"env":{"V":"3"}`))
+	c.run(120)
+	require.Contains(t, c.latestOf(database).Reason, "not rolled back, since a newer version may have changed")
 }

@@ -94,7 +94,8 @@ func (gs *groups) observeMembers(g *deployGroup) []group.Member {
 		m.HasSpec = rec.SupersededBy != "" && gs.hasSpecOf(g, i, j)
 		if back := j.deploy(rec.Back); back != nil {
 			m.IsBack = back.runsLike(j.target())
-			m.KeepsData = g.rec.State == deployRollingBack && j.forbidsDowngrade(j.target().class, back.class)
+			m.IsMixed = g.rec.State == deployRollingBack && j.isMixed()
+			m.KeepsData = g.rec.State == deployRollingBack && gs.forbidsDowngrade(j.target().class, back.class)
 		}
 		if d := gs.latestDeploy(g, rec); d != nil {
 			m.Latest = observeDeploy(j, d)

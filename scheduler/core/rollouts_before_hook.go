@@ -197,7 +197,7 @@ func (ds *deploys) finishBefore(r *jobRollout) {
 // describeBefore describes a deploy that waits for update.before. The deadline is for finding an agent: the executor
 // enforces the run's own timeout.
 func (ro *rollouts) describeBefore(r *jobRollout) (*description, rollout.Clock) {
-	d, run := r.newDescription(), ro.beforeRunOf(r)
+	d, run := ro.newDescription(r), ro.beforeRunOf(r)
 	d.Hook.State = r.deploy.rec.Before.State
 	if run == nil {
 		return d, rollout.Clock{Now: ro.now, ObservedSince: ro.since()}
@@ -247,7 +247,7 @@ func (ro *rollouts) failBefore(r *jobRollout, cause string) {
 	// Nothing else would end a canary or a rollback that this deploy has superseded.
 	leavesCanary := j.target().rec.State == deploySuperseded && j.target() != back
 	leavesRollback := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherVersions()
-	mayUndo := r.policy.OnFailure == api.FailureRollsBack && back != nil && !r.keepsData()
+	mayUndo := r.policy.OnFailure == api.FailureRollsBack && back != nil && !ro.keepsData(r)
 	if mayUndo && (leavesCanary || leavesRollback) {
 		ro.beginRollback(r, deployFailed, cause)
 		return

@@ -16,15 +16,15 @@ type description struct {
 	wait *record.Wait
 }
 
-func (r *jobRollout) newDescription() *description {
+func (ro *rollouts) newDescription(r *jobRollout) *description {
 	return &description{Service: rollout.Service{
-		Job: r.job.rec, Deploy: r.deploy.rec, Policy: r.policy, KeepsData: r.keepsData,
+		Job: r.job.rec, Deploy: r.deploy.rec, Policy: r.policy, KeepsData: func() bool { return ro.keepsData(r) },
 	}}
 }
 
 // describe gathers what package rollout decides by. It is valid until the next call.
 func (ro *rollouts) describe(r *jobRollout) *description {
-	j, d := r.job, r.newDescription()
+	j, d := r.job, ro.newDescription(r)
 	d.Blocker = ro.lacksAgents(j)
 	switch {
 	case r.rec.Phase == phaseKeeping:

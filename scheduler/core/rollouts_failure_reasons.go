@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -146,9 +145,12 @@ func (r *jobRollout) explainUnfinished(d *description) (string, api.Diagnosis) {
 // describeStopped returns a suffix for the reason of a rollback that has not moved all instances.
 func (j *job) describeStopped() string {
 	advice := fmt.Sprintf("; `perigee rollback %s` continues the rollback", j.rec.Key)
-	isBack := func(s *slot) bool { return s.ready(j.target().class.version()) != nil }
-	if !slices.ContainsFunc(j.slots, isBack) {
-		advice += ", but first check that its version can start, since no instance is ready on it"
+	switch cl := j.target().class; {
+	case j.hasMovedBackTo(cl):
+	case cl.isStateful():
+		advice += " once its version works on the instances that are down, or else deploy a fix"
+	default:
+		advice += ", but first check that its version can start, since no instance has moved to it"
 	}
 	return strings.TrimSuffix("; "+j.describeMix(int(j.rec.Instances)), "; ") + advice
 }

@@ -88,7 +88,7 @@ func (ro *rollouts) stopDeploy(r *jobRollout, cause string) {
 	case r.policy.OnFailure == api.FailureRollsBack && r.fallback() == nil:
 		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
 		cause += "; " + ro.noRollbackReason(d)
-	case r.policy.OnFailure == api.FailureRollsBack && r.keepsData():
+	case r.policy.OnFailure == api.FailureRollsBack && ro.keepsData(r):
 		why := r.describeKeptData()
 		ro.recordConsequence(d, ", and was not rolled back, "+why)
 		cause += "; " + j.describeMix(int(j.rec.Instances)) + "; not rolled back, " + why

@@ -51,7 +51,7 @@ func (ro *rollouts) handleGateResponse(e GateResponse) {
 	case api.GateStop:
 		msg = cmp.Or(msg, "it gave no reason")
 		cause := fmt.Sprintf("%s: the gate responded with stop: %s", r.step(int(j.rec.Instances)).Title(), msg)
-		ro.failDeploy(r, r.remedy(), cause, r.diagnoseGate("The gate stopped the deploy", msg))
+		ro.failDeploy(r, ro.remedy(r), cause, r.diagnoseGate("The gate stopped the deploy", msg))
 	default:
 		msg = cmp.Or(msg, "it says to wait")
 		if r.rec.GateResponse != msg {

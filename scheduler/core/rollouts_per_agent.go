@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/rollout"
+	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -94,7 +95,7 @@ func (s *slot) wasTakenDown(since int64) bool {
 // awaitsReturn reports whether a per-agent instance was taken down, and should serve again despite any failed attempts.
 // One whose room another job has taken may never.
 func (sv *services) awaitsReturn(s *slot) bool {
-	if t := s.blockedByAgent(); t != nil && s.state().Exit == instance.Stopped && sv.watchHealth(t).IsBroken() {
+	if t := s.blockedByAgent(); t != nil && s.state().Exit != instance.MadeWay && sv.watchHealth(t).IsBroken() {
 		return false
 	}
 	return s.state().WasTakenDown() && !sv.isCrashLooping(s.newest())
@@ -162,6 +163,9 @@ func (sv *services) isLeftBehind(r *jobRollout, s *slot) bool {
 		return isOnOldVersion && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
 	}
 	t := s.blockedByAgent()
+	if t != nil && !t.launched() && service.OwnQuickFailures(t.rec) > 0 { // it waits for its backoff, not for room
+		return r.job.isRollingBack() && sv.isUntouchedAndDown(r, s)
+	}
 	if t == nil || s.serving() != nil || !sv.mesos.subscribed ||
 		!t.launched() && s.wasTakenDown(r.rec.StepAt) {
 		return false

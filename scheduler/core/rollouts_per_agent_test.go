@@ -47,3 +47,18 @@ func TestPerAgent_SkipsNoAgentIntoAVersionThatFitsNowhere(t *testing.T) {
 	c.pass(minute)
 	require.Same(t, first, j.slot(0).serving())
 }
+
+func TestPerAgentDeploy_GoesOnWithoutAnInstanceWhoseRoomWasTakenInAPause(t *testing.T) {
+	c := parallelCluster(t, 3)
+	const fields = `"per_agent":true,"update":{"failures":1,"deadline":"1m"}`
+	c.must(c.service(frontend, 1, fields))
+	a := c.agent(c.ready(frontend)[5].Agent)
+	c.must(PauseJob{Job: frontend})
+	a.used += a.cpus
+	c.reoffer(a)
+	c.must(ResumeJob{Job: frontend})
+	c.run(200)
+	c.must(c.service(frontend, 2, fields))
+	c.run(400)
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+}

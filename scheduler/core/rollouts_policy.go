@@ -37,8 +37,8 @@ func (r *jobRollout) goal() *class {
 func (r *jobRollout) isRollback() bool { return r != nil && rollout.IsRollback(r.rec, r.deploy.rec) }
 
 // remedy returns what becomes of the deploy if it fails now.
-func (r *jobRollout) remedy() rollout.Remedy {
-	return rollout.RemedyOf(r.rec, r.deploy.rec, r.policy, r.keepsData)
+func (ro *rollouts) remedy(r *jobRollout) rollout.Remedy {
+	return rollout.RemedyOf(r.rec, r.deploy.rec, r.policy, func() bool { return ro.keepsData(r) })
 }
 
 // step returns the current deploy step, for a service with n instances.

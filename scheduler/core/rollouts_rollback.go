@@ -104,17 +104,37 @@ func (r *jobRollout) wasDown(s *slot) bool {
 	return s.serving() == nil && slices.ContainsFunc(s.live, r.wasUnreadyBefore)
 }
 
-// wasUnreadyBefore reports whether the instance of a task has not served since before a rollback. For a return, that
-// is also before an update stopped it: or each failed deploy could take down one instance, and its return another.
+// wasUnreadyBefore reports whether the instance of a task has not served since before a rollback.
 func (r *jobRollout) wasUnreadyBefore(t *task) bool {
 	began := r.deploy.rec.CreatedAt
 	if r.job.isRollingBack() {
 		began = r.rec.StepAt
-		if state := r.job.slot(t.rec.Instance).state(); state.Exit == instance.MadeWay {
-			began = min(began, state.LeftAt)
-		}
+	}
+	if state := r.job.slot(t.rec.Instance).state(); r.inheritsOutage(state) {
+		began = min(began, state.LeftAt)
 	}
 	return t.rec.UnreadySince() < began
+}
+
+// inheritsOutage reports whether a rollback counts an instance that an earlier update has taken down as its own. Until
+// its version has shown that it works, it must not risk a quorum, and failed deploys must not add up by themselves.
+func (r *jobRollout) inheritsOutage(state instance.State) bool {
+	predatesDeploy := r.job.isRollingBack() && state.LeftAt < r.deploy.rec.CreatedAt
+	isRisky := r.goal().isStateful() || predatesDeploy
+	return state.Exit == instance.MadeWay && isRisky && !r.job.hasMovedBackTo(r.goal())
+}
+
+// hasMovedBackTo reports whether a task of a class is ready, other than one that later specs have not touched.
+func (j *job) hasMovedBackTo(cl *class) bool {
+	var since int64
+	isLaterSpec := func(d *deploy) bool { return d.class.version() > cl.version() && !d.runsLike(cl.deploy) }
+	if i := slices.IndexFunc(j.deploys, isLaterSpec); i >= 0 {
+		since = j.deploys[i].rec.CreatedAt
+	}
+	return slices.ContainsFunc(j.slots, func(s *slot) bool {
+		t := s.ready(cl.version())
+		return t != nil && t.rec.CreatedAt >= since
+	})
 }
 
 // countRepetitions returns rollout.Service.Repetitions.

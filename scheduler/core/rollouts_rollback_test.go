@@ -26,6 +26,9 @@ func newReleased(t *testing.T, fields ...string) *storageCluster {
 func (c *storageCluster) failInstances(seconds int, numbers ...uint32) {
 	for range seconds {
 		c.run(1)
+		for _, a := range c.agents {
+			c.reoffer(a)
+		}
 		for _, number := range numbers {
 			for _, t := range slices.Clone(c.core.jobByKey[frontend].slot(number).live) {
 				if t.rec.State == taskRunning && t.rec.ReadyAt == 0 {
@@ -154,18 +157,23 @@ func TestRollback_StopsDespiteOnFailurePause(t *testing.T) {
 	require.Equal(t, []uint32{4, 3}, c.servedDeploys(frontend))
 }
 
-func TestReturn_CountsTheInstanceThatItsDeployHasTakenDown(t *testing.T) {
+func TestReturn_RisksNoQuorumForAVersionThatHasNotWorked(t *testing.T) {
 	c := newDatabase(t)
 	c.submit(c.versionOf(2))
 	c.runUntil(func() bool { return slices.Equal(c.servedDeploys(database), []uint32{2, 2}) })
-	c.failDeploys(1) // it cannot read the new data
+	c.fails = func(deploy uint32) bool { return deploy != 2 } // the old version cannot read the new data
 	c.submit(SteerDeploy{Job: database, Action: SteerCancel})
 	c.run(700)
 	require.Equal(t, deployFailed, c.latestOf(database).State)
 	require.Equal(t, []uint32{2, 2}, c.servedDeploys(database), "the quorum")
+	c.must(RollBack{Job: database})
+	c.run(700)
+	require.Contains(t, c.latestOf(database).Reason, "once its version works on the instances that are down")
+	require.Equal(t, []uint32{2, 2}, c.servedDeploys(database))
 
 	c.failOver()
 	c.repairAll()
+	c.run(600)
 	c.must(RollBack{Job: database})
 	c.run(120)
 	require.Equal(t, deploySucceeded, c.latestOf(database).State)
@@ -182,6 +190,43 @@ func TestReturn_CountsTheInstanceThatAnEarlierRollbackHasTakenDown(t *testing.T)
 	c.run(800)
 	require.Equal(t, deployFailed, c.latestOf(frontend).State)
 	require.Equal(t, []uint32{2, 2}, c.servedDeploys(frontend))
+}
+
+func TestReturn_GoesOnWithoutTheInstanceThatHasFailedItsDeploy(t *testing.T) {
+	for name, fields := range map[string]string{
+		"per agent": `"per_agent":true`, "stop first": `"instances":6,"update":{"stop_first":true,"batch":1}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := parallelCluster(t, 3)
+			c.must(c.service(frontend, 1, fields))
+			c.submit(c.service(frontend, 2, fields))
+			c.failInstances(1200, 5)
+			require.Equal(t, []uint32{1, 1, 1, 1, 1}, c.servedDeploys(frontend))
+			require.Equal(t, deployFailed, c.latestOf(frontend).State)
+			require.Contains(t, c.latestOf(frontend).Reason, "it has skipped 1 instance: instance 5")
+		})
+	}
+}
+
+func TestRollback_DoesNotWaitOutTheBackoffOfAnInstanceThatWasDown(t *testing.T) {
+	c := newReleased(t, `"instances":3,"update":{"stop_first":true,"batch":1}`)
+	c.submit(RollBack{Job: frontend})
+	c.failInstances(900, 1)
+	require.Equal(t, []uint32{3, 2}, c.servedDeploys(frontend))
+	c.submit(RollBack{Job: frontend})
+	c.failInstances(900, 1)
+	require.NotContains(t, c.servedDeploys(frontend), uint32(2))
+}
+
+func TestReturn_ThatStopsFailsItsGroup(t *testing.T) {
+	c := parallelCluster(t, 3)
+	const fields = `"instances":2,"update":{"batch":1,"retries":0,"deadline":"1m"}`
+	c.must(c.service(frontend, 1, fields))
+	c.submit(groupOf(c.service(firstMember, 1), c.service(frontend, 2, fields)))
+	c.runUntil(func() bool { return c.core.jobByKey[frontend].isReadyOn(0, 2) })
+	c.failInstances(300, 0, 1)
+	require.Equal(t, []uint32{2, 1}, c.servedDeploys(frontend))
+	require.Equal(t, deployFailed, c.lastGroup().State)
 }
 
 func TestReturn_OutlastsAFaultThatPassesBeforeItsDeadline(t *testing.T) {

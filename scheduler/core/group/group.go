@@ -32,6 +32,8 @@ type Member struct {
 	HasSpec bool
 	// IsBack means that the job has the spec that it had before the group.
 	IsBack bool
+	// IsMixed means that some instances still run another spec, although no deploy is in progress.
+	IsMixed bool
 	// KeepsData means that a newer version may have changed the job's persistent volumes, and that its spec does not
 	// ask for a rollback in spite of that.
 	KeepsData bool

@@ -70,7 +70,7 @@ func (m Member) undoChange(g *record.Group) (kind Kind, reason string) {
 		return Leave, ""
 	case m.Created:
 		return Remove, ""
-	case d.StaysFailed && wasReversedByGroup:
+	case d.StaysFailed && (wasReversedByGroup || m.IsBack && m.IsMixed):
 		return GiveUp, "is not rolled back: " + d.Reason
 	case d.StaysFailed && m.KeepsData:
 		return GiveUp, keepsDataReason

@@ -20,7 +20,7 @@ type Instance struct {
 	HasRelapsed bool
 	// KeepsOthers means that it has a task of another version that is meant to stay.
 	KeepsOthers bool
-	// WasDown means that it has not served since before a rollback, and that no deploy which that undoes is the cause.
+	// WasDown means that it has not served since before a rollback, and so uses none of its budget.
 	WasDown bool
 }
 

@@ -152,7 +152,9 @@ var rollbackDrills = []drill{
 		deployLastStuck, afflict(crashes, v1, 1), cancel, wait(margin), serve(v1, v2, v1), failsAfter(deadline-margin))}},
 	{"a return outlasts a short fault", ordinaryKinds, phase{script: script(deployLastStuck,
 		afflict(crashes, v1, 0, 1), cancel, lasts(margin), heal(0), heal(1), wait(margin), endsAs(cancelled))}},
-	{"a return counts what its deploy has taken down", []string{"volumes/full", "per-agent/full"}, phase{script: script(
+	{"a return goes on without what its deploy has taken down", []string{"per-agent/full"}, phase{script: script(
+		deployStuck, afflict(crashes, v1, 1), cancel, wait(margin), serve(v1, noVersion, v1))}},
+	{"a return risks no quorum", []string{"volumes/full"}, phase{script: script(
 		deployStuck, afflict(crashes, v1, 0, 1), cancel, failsAfter(deadline), serve(v2, noVersion, v1))}},
 	{"it skips an instance that is stuck", ordinaryKinds, phase{script: script(deploySecond, endsAs(succeeded),
 		afflict(staysUnready, v1, 0), rollBack, failsAfter(deadline), serve(v2, v1, v1))}},
