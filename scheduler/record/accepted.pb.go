@@ -107,7 +107,7 @@ var File_scheduler_record_accepted_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_accepted_proto_rawDesc = "" +
 	"\n" +
-	"\x1fscheduler/record/accepted.proto\x12\x11perigee.record.v1\x1a\x1dscheduler/record/record.proto\"\x98\x01\n" +
+	"\x1fscheduler/record/accepted.proto\x12\x11perigee.record.v1\x1a\x1ascheduler/record/run.proto\"\x98\x01\n" +
 	"\fAcceptedRuns\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12*\n" +
@@ -146,7 +146,7 @@ func file_scheduler_record_accepted_proto_init() {
 	if File_scheduler_record_accepted_proto != nil {
 		return
 	}
-	file_scheduler_record_record_proto_init()
+	file_scheduler_record_run_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -365,131 +365,6 @@ func (RolloutPause) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
 }
 
-type RunState int32
-
-const (
-	RunState_RUN_STATE_UNSPECIFIED RunState = 0
-	RunState_RUN_STATE_WAITING     RunState = 1 // for an earlier run (overlap policies queue and replace)
-	RunState_RUN_STATE_ACTIVE      RunState = 2 // has a live or pending task
-	RunState_RUN_STATE_SUCCEEDED   RunState = 3
-	RunState_RUN_STATE_FAILED      RunState = 4
-	RunState_RUN_STATE_CANCELLED   RunState = 5
-	RunState_RUN_STATE_SKIPPED     RunState = 6 // a cron instant that was deliberately not run
-	RunState_RUN_STATE_MISSED      RunState = 7 // a cron instant during an outage that was not caught up on
-)
-
-// Enum value maps for RunState.
-var (
-	RunState_name = map[int32]string{
-		0: "RUN_STATE_UNSPECIFIED",
-		1: "RUN_STATE_WAITING",
-		2: "RUN_STATE_ACTIVE",
-		3: "RUN_STATE_SUCCEEDED",
-		4: "RUN_STATE_FAILED",
-		5: "RUN_STATE_CANCELLED",
-		6: "RUN_STATE_SKIPPED",
-		7: "RUN_STATE_MISSED",
-	}
-	RunState_value = map[string]int32{
-		"RUN_STATE_UNSPECIFIED": 0,
-		"RUN_STATE_WAITING":     1,
-		"RUN_STATE_ACTIVE":      2,
-		"RUN_STATE_SUCCEEDED":   3,
-		"RUN_STATE_FAILED":      4,
-		"RUN_STATE_CANCELLED":   5,
-		"RUN_STATE_SKIPPED":     6,
-		"RUN_STATE_MISSED":      7,
-	}
-)
-
-func (x RunState) Enum() *RunState {
-	p := new(RunState)
-	*p = x
-	return p
-}
-
-func (x RunState) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (RunState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
-}
-
-func (RunState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[6]
-}
-
-func (x RunState) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use RunState.Descriptor instead.
-func (RunState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
-}
-
-type OutcomeState int32
-
-const (
-	OutcomeState_OUTCOME_STATE_WAITING         OutcomeState = 0
-	OutcomeState_OUTCOME_STATE_RUNNING         OutcomeState = 1 // decided to run; its items may still wait for a pool
-	OutcomeState_OUTCOME_STATE_SUCCEEDED       OutcomeState = 2
-	OutcomeState_OUTCOME_STATE_FAILED          OutcomeState = 3
-	OutcomeState_OUTCOME_STATE_CANCELLED       OutcomeState = 4
-	OutcomeState_OUTCOME_STATE_SKIPPED         OutcomeState = 5
-	OutcomeState_OUTCOME_STATE_UPSTREAM_FAILED OutcomeState = 6
-)
-
-// Enum value maps for OutcomeState.
-var (
-	OutcomeState_name = map[int32]string{
-		0: "OUTCOME_STATE_WAITING",
-		1: "OUTCOME_STATE_RUNNING",
-		2: "OUTCOME_STATE_SUCCEEDED",
-		3: "OUTCOME_STATE_FAILED",
-		4: "OUTCOME_STATE_CANCELLED",
-		5: "OUTCOME_STATE_SKIPPED",
-		6: "OUTCOME_STATE_UPSTREAM_FAILED",
-	}
-	OutcomeState_value = map[string]int32{
-		"OUTCOME_STATE_WAITING":         0,
-		"OUTCOME_STATE_RUNNING":         1,
-		"OUTCOME_STATE_SUCCEEDED":       2,
-		"OUTCOME_STATE_FAILED":          3,
-		"OUTCOME_STATE_CANCELLED":       4,
-		"OUTCOME_STATE_SKIPPED":         5,
-		"OUTCOME_STATE_UPSTREAM_FAILED": 6,
-	}
-)
-
-func (x OutcomeState) Enum() *OutcomeState {
-	p := new(OutcomeState)
-	*p = x
-	return p
-}
-
-func (x OutcomeState) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (OutcomeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[7].Descriptor()
-}
-
-func (OutcomeState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[7]
-}
-
-func (x OutcomeState) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use OutcomeState.Descriptor instead.
-func (OutcomeState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
-}
-
 // TaskState is a stage in a task's lifecycle. The order of the numbers has no meaning.
 type TaskState int32
 
@@ -551,11 +426,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[8]
+	return &file_scheduler_record_record_proto_enumTypes[6]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -564,7 +439,7 @@ func (x TaskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 // Fault is who is to blame for the end of a task.
@@ -604,11 +479,11 @@ func (x Fault) String() string {
 }
 
 func (Fault) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[9].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[7].Descriptor()
 }
 
 func (Fault) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[9]
+	return &file_scheduler_record_record_proto_enumTypes[7]
 }
 
 func (x Fault) Number() protoreflect.EnumNumber {
@@ -617,7 +492,7 @@ func (x Fault) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fault.Descriptor instead.
 func (Fault) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 // StartupStage is the part of its startup that a task's executor has last reported.
@@ -660,11 +535,11 @@ func (x StartupStage) String() string {
 }
 
 func (StartupStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[10].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
 }
 
 func (StartupStage) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[10]
+	return &file_scheduler_record_record_proto_enumTypes[8]
 }
 
 func (x StartupStage) Number() protoreflect.EnumNumber {
@@ -673,7 +548,7 @@ func (x StartupStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StartupStage.Descriptor instead.
 func (StartupStage) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 // Entry is the unit of durability: the changes of one step, or of a few steps written together. Replaying
@@ -3714,1297 +3589,6 @@ func (x *CheckedTask) GetSignatures() []byte {
 	return nil
 }
 
-// Run is one execution of a cron or batch job: key "run/TEAM/STAGE/NAME/ID".
-type Run struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Job         string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Id          string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // for a scheduled run its instant, such as 20261121T013000Z
-	Deploy      uint32                 `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
-	State       RunState               `protobuf:"varint,4,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
-	Reason      string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Parameters  map[string]string      `protobuf:"bytes,6,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name, defaults filled in, apart from those in shared
-	Group       string                 `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                                                                                     // the build or batch that this run belongs to, for fair sharing
-	Priority    int32                  `protobuf:"varint,8,opt,name=priority,proto3" json:"priority,omitempty"`
-	Instant     int64                  `protobuf:"varint,9,opt,name=instant,proto3" json:"instant,omitempty"` // for a scheduled run (Unix seconds)
-	CreatedAt   int64                  `protobuf:"varint,10,opt,name=created_at,proto3" json:"created_at,omitempty"`
-	StartedAt   int64                  `protobuf:"varint,11,opt,name=started_at,proto3" json:"started_at,omitempty"` // when its first task was running
-	EndedAt     int64                  `protobuf:"varint,12,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
-	Attempts    uint32                 `protobuf:"varint,13,opt,name=attempts,proto3" json:"attempts,omitempty"` // tasks created
-	Failures    uint32                 `protobuf:"varint,14,opt,name=failures,proto3" json:"failures,omitempty"` // attempts that failed by themselves, not because of the cluster
-	Retries     uint32                 `protobuf:"varint,15,opt,name=retries,proto3" json:"retries,omitempty"`   // failures allowed before the run fails
-	Task        string                 `protobuf:"bytes,16,opt,name=task,proto3" json:"task,omitempty"`          // the current or last task
-	RequestedBy string                 `protobuf:"bytes,17,opt,name=requested_by,proto3" json:"requested_by,omitempty"`
-	Missed      uint32                 `protobuf:"varint,18,opt,name=missed,proto3" json:"missed,omitempty"`                                                                    // for RUN_STATE_MISSED: how many instants it stands for
-	Cancel      bool                   `protobuf:"varint,19,opt,name=cancel,proto3" json:"cancel,omitempty"`                                                                    // cancellation was requested; cancelled once its task has ended
-	Given       []string               `protobuf:"bytes,20,rep,name=given,proto3" json:"given,omitempty"`                                                                       // names of the parameters given at the start; the others have the spec's defaults
-	Pinned      bool                   `protobuf:"varint,21,opt,name=pinned,proto3" json:"pinned,omitempty"`                                                                    // started for its deploy, and stays with it
-	OwnPriority bool                   `protobuf:"varint,22,opt,name=own_priority,proto3" json:"own_priority,omitempty"`                                                        // its priority was given at the start, so a deploy does not change it
-	OwnRetries  bool                   `protobuf:"varint,23,opt,name=own_retries,proto3" json:"own_retries,omitempty"`                                                          // likewise for retries
-	RerunOf     string                 `protobuf:"bytes,24,opt,name=rerun_of,proto3" json:"rerun_of,omitempty"`                                                                 // ID of the run that this one repeats
-	Env         map[string]string      `protobuf:"bytes,25,rep,name=env,proto3" json:"env,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // variables that it was started with, in place of the spec's
-	Memory      uint32                 `protobuf:"varint,30,opt,name=memory,proto3" json:"memory,omitempty"`                                                                    // MiB that attempts get, since one ran out of memory; 0 if none did
-	Resources   *RunResources          `protobuf:"bytes,31,opt,name=resources,proto3" json:"resources,omitempty"`                                                               // that it was started with, in place of the spec's; unset if it has none
-	Values      []byte                 `protobuf:"bytes,40,opt,name=values,proto3" json:"values,omitempty"`                                                                     // JSON of its task's output values, by name
-	Shared      string                 `protobuf:"bytes,50,opt,name=shared,proto3" json:"shared,omitempty"`                                                                     // ID of the job's SharedParameters with its other parameters; "" if it has all itself
-	Parent      *Parent                `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                                                     // of a workflow; unset for other runs
-	// For runs of workflows.
-	Since            int64           `protobuf:"varint,42,opt,name=since,proto3" json:"since,omitempty"`               // start of the interval that ends with instant (Unix seconds)
-	MaxParallel      uint32          `protobuf:"varint,43,opt,name=max_parallel,proto3" json:"max_parallel,omitempty"` // how many runs of its group may be active at a time; 0 if the schedule decides
-	Resolved         []*ResolvedTask `protobuf:"bytes,44,rep,name=resolved,proto3" json:"resolved,omitempty"`
-	TimedOut         bool            `protobuf:"varint,45,opt,name=timed_out,proto3" json:"timed_out,omitempty"`                   // stopped because it took longer than its timeout
-	SkipUpstreamWait bool            `protobuf:"varint,46,opt,name=skip_upstream_wait,proto3" json:"skip_upstream_wait,omitempty"` // does not wait for other jobs
-	ChildRuns        uint32          `protobuf:"varint,47,opt,name=child_runs,proto3" json:"child_runs,omitempty"`                 // number of child runs, once it has ended
-	Zone             string          `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`                              // IANA time zone of the interval
-	Progress         *Progress       `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`                      // unset until it begins, and if an earlier version ran it
-	TimedOutAt       int64           `protobuf:"varint,53,opt,name=timed_out_at,proto3" json:"timed_out_at,omitempty"`
-	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`                // while it waits: its dependency cannot be met without user action
-	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`          // for a manual run of a cron: the due time that it stands for (Unix seconds)
-	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`                  // its reason says why it cannot move to the newest deploy
-	FirstRun         string          `protobuf:"bytes,195,opt,name=first_run,proto3" json:"first_run,omitempty"`            // for a workflow's rerun: the run at the start of its chain
-	TeardownsOnly    bool            `protobuf:"varint,201,opt,name=teardowns_only,proto3" json:"teardowns_only,omitempty"` // a rerun that retries or marks only teardowns
-	SkipTeardowns    bool            `protobuf:"varint,196,opt,name=skip_teardowns,proto3" json:"skip_teardowns,omitempty"` // its cancellation includes the teardowns
-	Replaced         bool            `protobuf:"varint,197,opt,name=replaced,proto3" json:"replaced,omitempty"`             // it was cancelled by overlap: replace
-	Launched         bool            `protobuf:"varint,198,opt,name=launched,proto3" json:"launched,omitempty"`             // for a child run in a workflow with teardowns: one of its ended tasks had reached an agent
-	StaleValues      bool            `protobuf:"varint,199,opt,name=stale_values,proto3" json:"stale_values,omitempty"`     // values are from an earlier attempt, and only for teardowns
-	EndedInTime      bool            `protobuf:"varint,200,opt,name=ended_in_time,proto3" json:"ended_in_time,omitempty"`   // a child run ended before its workflow's timeout, but reported that later
-	Restored         bool            `protobuf:"varint,202,opt,name=restored,proto3" json:"restored,omitempty"`             // a restore has cancelled it, since its setups or teardowns may have run after the backup
-	Abandoned        bool            `protobuf:"varint,203,opt,name=abandoned,proto3" json:"abandoned,omitempty"`           // for a child run in a workflow with teardowns: a task was given up, and may still be running
-	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"`        // a child run gave up its pool slot for a backoff, and has yet to get one again
-	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`          // of a workflow or update.before; unset unless a task was slow to copy its artifacts
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
-}
-
-func (x *Run) Reset() {
-	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Run) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Run) ProtoMessage() {}
-
-func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Run.ProtoReflect.Descriptor instead.
-func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *Run) GetJob() string {
-	if x != nil {
-		return x.Job
-	}
-	return ""
-}
-
-func (x *Run) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *Run) GetDeploy() uint32 {
-	if x != nil {
-		return x.Deploy
-	}
-	return 0
-}
-
-func (x *Run) GetState() RunState {
-	if x != nil {
-		return x.State
-	}
-	return RunState_RUN_STATE_UNSPECIFIED
-}
-
-func (x *Run) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *Run) GetParameters() map[string]string {
-	if x != nil {
-		return x.Parameters
-	}
-	return nil
-}
-
-func (x *Run) GetGroup() string {
-	if x != nil {
-		return x.Group
-	}
-	return ""
-}
-
-func (x *Run) GetPriority() int32 {
-	if x != nil {
-		return x.Priority
-	}
-	return 0
-}
-
-func (x *Run) GetInstant() int64 {
-	if x != nil {
-		return x.Instant
-	}
-	return 0
-}
-
-func (x *Run) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *Run) GetStartedAt() int64 {
-	if x != nil {
-		return x.StartedAt
-	}
-	return 0
-}
-
-func (x *Run) GetEndedAt() int64 {
-	if x != nil {
-		return x.EndedAt
-	}
-	return 0
-}
-
-func (x *Run) GetAttempts() uint32 {
-	if x != nil {
-		return x.Attempts
-	}
-	return 0
-}
-
-func (x *Run) GetFailures() uint32 {
-	if x != nil {
-		return x.Failures
-	}
-	return 0
-}
-
-func (x *Run) GetRetries() uint32 {
-	if x != nil {
-		return x.Retries
-	}
-	return 0
-}
-
-func (x *Run) GetTask() string {
-	if x != nil {
-		return x.Task
-	}
-	return ""
-}
-
-func (x *Run) GetRequestedBy() string {
-	if x != nil {
-		return x.RequestedBy
-	}
-	return ""
-}
-
-func (x *Run) GetMissed() uint32 {
-	if x != nil {
-		return x.Missed
-	}
-	return 0
-}
-
-func (x *Run) GetCancel() bool {
-	if x != nil {
-		return x.Cancel
-	}
-	return false
-}
-
-func (x *Run) GetGiven() []string {
-	if x != nil {
-		return x.Given
-	}
-	return nil
-}
-
-func (x *Run) GetPinned() bool {
-	if x != nil {
-		return x.Pinned
-	}
-	return false
-}
-
-func (x *Run) GetOwnPriority() bool {
-	if x != nil {
-		return x.OwnPriority
-	}
-	return false
-}
-
-func (x *Run) GetOwnRetries() bool {
-	if x != nil {
-		return x.OwnRetries
-	}
-	return false
-}
-
-func (x *Run) GetRerunOf() string {
-	if x != nil {
-		return x.RerunOf
-	}
-	return ""
-}
-
-func (x *Run) GetEnv() map[string]string {
-	if x != nil {
-		return x.Env
-	}
-	return nil
-}
-
-func (x *Run) GetMemory() uint32 {
-	if x != nil {
-		return x.Memory
-	}
-	return 0
-}
-
-func (x *Run) GetResources() *RunResources {
-	if x != nil {
-		return x.Resources
-	}
-	return nil
-}
-
-func (x *Run) GetValues() []byte {
-	if x != nil {
-		return x.Values
-	}
-	return nil
-}
-
-func (x *Run) GetShared() string {
-	if x != nil {
-		return x.Shared
-	}
-	return ""
-}
-
-func (x *Run) GetParent() *Parent {
-	if x != nil {
-		return x.Parent
-	}
-	return nil
-}
-
-func (x *Run) GetSince() int64 {
-	if x != nil {
-		return x.Since
-	}
-	return 0
-}
-
-func (x *Run) GetMaxParallel() uint32 {
-	if x != nil {
-		return x.MaxParallel
-	}
-	return 0
-}
-
-func (x *Run) GetResolved() []*ResolvedTask {
-	if x != nil {
-		return x.Resolved
-	}
-	return nil
-}
-
-func (x *Run) GetTimedOut() bool {
-	if x != nil {
-		return x.TimedOut
-	}
-	return false
-}
-
-func (x *Run) GetSkipUpstreamWait() bool {
-	if x != nil {
-		return x.SkipUpstreamWait
-	}
-	return false
-}
-
-func (x *Run) GetChildRuns() uint32 {
-	if x != nil {
-		return x.ChildRuns
-	}
-	return 0
-}
-
-func (x *Run) GetZone() string {
-	if x != nil {
-		return x.Zone
-	}
-	return ""
-}
-
-func (x *Run) GetProgress() *Progress {
-	if x != nil {
-		return x.Progress
-	}
-	return nil
-}
-
-func (x *Run) GetTimedOutAt() int64 {
-	if x != nil {
-		return x.TimedOutAt
-	}
-	return 0
-}
-
-func (x *Run) GetBlocked() bool {
-	if x != nil {
-		return x.Blocked
-	}
-	return false
-}
-
-func (x *Run) GetCountsFor() int64 {
-	if x != nil {
-		return x.CountsFor
-	}
-	return 0
-}
-
-func (x *Run) GetStayed() bool {
-	if x != nil {
-		return x.Stayed
-	}
-	return false
-}
-
-func (x *Run) GetFirstRun() string {
-	if x != nil {
-		return x.FirstRun
-	}
-	return ""
-}
-
-func (x *Run) GetTeardownsOnly() bool {
-	if x != nil {
-		return x.TeardownsOnly
-	}
-	return false
-}
-
-func (x *Run) GetSkipTeardowns() bool {
-	if x != nil {
-		return x.SkipTeardowns
-	}
-	return false
-}
-
-func (x *Run) GetReplaced() bool {
-	if x != nil {
-		return x.Replaced
-	}
-	return false
-}
-
-func (x *Run) GetLaunched() bool {
-	if x != nil {
-		return x.Launched
-	}
-	return false
-}
-
-func (x *Run) GetStaleValues() bool {
-	if x != nil {
-		return x.StaleValues
-	}
-	return false
-}
-
-func (x *Run) GetEndedInTime() bool {
-	if x != nil {
-		return x.EndedInTime
-	}
-	return false
-}
-
-func (x *Run) GetRestored() bool {
-	if x != nil {
-		return x.Restored
-	}
-	return false
-}
-
-func (x *Run) GetAbandoned() bool {
-	if x != nil {
-		return x.Abandoned
-	}
-	return false
-}
-
-func (x *Run) GetAwaitsSlot() bool {
-	if x != nil {
-		return x.AwaitsSlot
-	}
-	return false
-}
-
-func (x *Run) GetCopyPause() *CopyPause {
-	if x != nil {
-		return x.CopyPause
-	}
-	return nil
-}
-
-// CopyPause is the time that does not count toward a run's timeout, because its tasks copied cached artifacts.
-type CopyPause struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Total         int64                  `protobuf:"varint,1,opt,name=total,proto3" json:"total,omitempty"` // ms; concurrent copies count once
-	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"` // the end of the time in total, which may be in the future
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CopyPause) Reset() {
-	*x = CopyPause{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CopyPause) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CopyPause) ProtoMessage() {}
-
-func (x *CopyPause) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CopyPause.ProtoReflect.Descriptor instead.
-func (*CopyPause) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *CopyPause) GetTotal() int64 {
-	if x != nil {
-		return x.Total
-	}
-	return 0
-}
-
-func (x *CopyPause) GetUntil() int64 {
-	if x != nil {
-		return x.Until
-	}
-	return 0
-}
-
-// RunResources are the amounts that a run requests for its main process. It has the spec's for those that are unset.
-type RunResources struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cpus          *uint32                `protobuf:"varint,1,opt,name=cpus,proto3,oneof" json:"cpus,omitempty"`     // thousandths
-	Memory        *int64                 `protobuf:"varint,2,opt,name=memory,proto3,oneof" json:"memory,omitempty"` // bytes
-	Disk          *int64                 `protobuf:"varint,3,opt,name=disk,proto3,oneof" json:"disk,omitempty"`     // bytes
-	Gpus          *uint32                `protobuf:"varint,4,opt,name=gpus,proto3,oneof" json:"gpus,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RunResources) Reset() {
-	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RunResources) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RunResources) ProtoMessage() {}
-
-func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
-func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
-}
-
-func (x *RunResources) GetCpus() uint32 {
-	if x != nil && x.Cpus != nil {
-		return *x.Cpus
-	}
-	return 0
-}
-
-func (x *RunResources) GetMemory() int64 {
-	if x != nil && x.Memory != nil {
-		return *x.Memory
-	}
-	return 0
-}
-
-func (x *RunResources) GetDisk() int64 {
-	if x != nil && x.Disk != nil {
-		return *x.Disk
-	}
-	return 0
-}
-
-func (x *RunResources) GetGpus() uint32 {
-	if x != nil && x.Gpus != nil {
-		return *x.Gpus
-	}
-	return 0
-}
-
-// Progress holds the outcomes of the tasks of a workflow's run.
-type Progress struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Tasks without an entry wait for upstream tasks, or were cancelled with the run before that.
-	Tasks         []*Outcome `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	Final         bool       `protobuf:"varint,2,opt,name=final,proto3" json:"final,omitempty"` // written with the end of the run; unset if an earlier version took over and ended it
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Progress) Reset() {
-	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Progress) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Progress) ProtoMessage() {}
-
-func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
-func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
-}
-
-func (x *Progress) GetTasks() []*Outcome {
-	if x != nil {
-		return x.Tasks
-	}
-	return nil
-}
-
-func (x *Progress) GetFinal() bool {
-	if x != nil {
-		return x.Final
-	}
-	return false
-}
-
-// Outcome is the state of a task in a workflow's run. That of an item is the state of its own run.
-type Outcome struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Task          uint32                 `protobuf:"varint,1,opt,name=task,proto3" json:"task,omitempty"` // position among the sorted task names of the run's definition
-	State         OutcomeState           `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.OutcomeState" json:"state,omitempty"`
-	Stopped       bool                   `protobuf:"varint,3,opt,name=stopped,proto3" json:"stopped,omitempty"` // by the run's timeout
-	Overran       bool                   `protobuf:"varint,5,opt,name=overran,proto3" json:"overran,omitempty"` // it had not ended by the run's timeout
-	Detail        *OutcomeDetail         `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`    // left out if the record would be too large
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Outcome) Reset() {
-	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Outcome) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Outcome) ProtoMessage() {}
-
-func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
-func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
-}
-
-func (x *Outcome) GetTask() uint32 {
-	if x != nil {
-		return x.Task
-	}
-	return 0
-}
-
-func (x *Outcome) GetState() OutcomeState {
-	if x != nil {
-		return x.State
-	}
-	return OutcomeState_OUTCOME_STATE_WAITING
-}
-
-func (x *Outcome) GetStopped() bool {
-	if x != nil {
-		return x.Stopped
-	}
-	return false
-}
-
-func (x *Outcome) GetOverran() bool {
-	if x != nil {
-		return x.Overran
-	}
-	return false
-}
-
-func (x *Outcome) GetDetail() *OutcomeDetail {
-	if x != nil {
-		return x.Detail
-	}
-	return nil
-}
-
-// OutcomeDetail lets readers show a task without reading the runs of its items.
-type OutcomeDetail struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Reason  string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	ReadyAt int64                  `protobuf:"varint,2,opt,name=ready_at,proto3" json:"ready_at,omitempty"` // when it was decided to run
-	Items   uint32                 `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
-	Kept    uint32                 `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"` // items that succeeded in earlier runs
-	// The remaining fields are set when the task has ended.
-	Succeeded     uint32        `protobuf:"varint,5,opt,name=succeeded,proto3" json:"succeeded,omitempty"` // including the kept items
-	Failed        uint32        `protobuf:"varint,6,opt,name=failed,proto3" json:"failed,omitempty"`
-	QueuedAt      int64         `protobuf:"varint,7,opt,name=queued_at,proto3" json:"queued_at,omitempty"`
-	StartedAt     int64         `protobuf:"varint,8,opt,name=started_at,proto3" json:"started_at,omitempty"`
-	EndedAt       int64         `protobuf:"varint,9,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
-	Run           string        `protobuf:"bytes,10,opt,name=run,proto3" json:"run,omitempty"`                   // of its first failed item, or else of its last
-	FailedItems   []*FailedItem `protobuf:"bytes,11,rep,name=failed_items,proto3" json:"failed_items,omitempty"` // the first few
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *OutcomeDetail) Reset() {
-	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *OutcomeDetail) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*OutcomeDetail) ProtoMessage() {}
-
-func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
-func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
-}
-
-func (x *OutcomeDetail) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *OutcomeDetail) GetReadyAt() int64 {
-	if x != nil {
-		return x.ReadyAt
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetItems() uint32 {
-	if x != nil {
-		return x.Items
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetKept() uint32 {
-	if x != nil {
-		return x.Kept
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetSucceeded() uint32 {
-	if x != nil {
-		return x.Succeeded
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetFailed() uint32 {
-	if x != nil {
-		return x.Failed
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetQueuedAt() int64 {
-	if x != nil {
-		return x.QueuedAt
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetStartedAt() int64 {
-	if x != nil {
-		return x.StartedAt
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetEndedAt() int64 {
-	if x != nil {
-		return x.EndedAt
-	}
-	return 0
-}
-
-func (x *OutcomeDetail) GetRun() string {
-	if x != nil {
-		return x.Run
-	}
-	return ""
-}
-
-func (x *OutcomeDetail) GetFailedItems() []*FailedItem {
-	if x != nil {
-		return x.FailedItems
-	}
-	return nil
-}
-
-type FailedItem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // from 1
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Run           string                 `protobuf:"bytes,3,opt,name=run,proto3" json:"run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FailedItem) Reset() {
-	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FailedItem) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FailedItem) ProtoMessage() {}
-
-func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
-func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
-}
-
-func (x *FailedItem) GetNumber() uint32 {
-	if x != nil {
-		return x.Number
-	}
-	return 0
-}
-
-func (x *FailedItem) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *FailedItem) GetRun() string {
-	if x != nil {
-		return x.Run
-	}
-	return ""
-}
-
-// Parent is the task of a workflow that a run belongs to.
-type Parent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"` // the workflow: team/stage/name
-	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"` // ID of the workflow's run
-	Task          string                 `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`
-	Item          uint32                 `protobuf:"varint,4,opt,name=item,proto3" json:"item,omitempty"`                   // number of the task's item, from 1; 0 if it has none
-	ItemName      string                 `protobuf:"bytes,5,opt,name=item_name,proto3" json:"item_name,omitempty"`          // the item, shortened and masked for display
-	FirstRun      string                 `protobuf:"bytes,6,opt,name=first_run,proto3" json:"first_run,omitempty"`          // as in the workflow's run
-	HasTeardowns  bool                   `protobuf:"varint,7,opt,name=has_teardowns,proto3" json:"has_teardowns,omitempty"` // the workflow has
-	IsTeardown    bool                   `protobuf:"varint,8,opt,name=is_teardown,proto3" json:"is_teardown,omitempty"`
-	Outcome       string                 `protobuf:"bytes,9,opt,name=outcome,proto3" json:"outcome,omitempty"`            // for a handler or teardown: that of the workflow's run so far
-	FailedTasks   []string               `protobuf:"bytes,10,rep,name=failed_tasks,proto3" json:"failed_tasks,omitempty"` // likewise
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Parent) Reset() {
-	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Parent) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Parent) ProtoMessage() {}
-
-func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Parent.ProtoReflect.Descriptor instead.
-func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
-}
-
-func (x *Parent) GetJob() string {
-	if x != nil {
-		return x.Job
-	}
-	return ""
-}
-
-func (x *Parent) GetRun() string {
-	if x != nil {
-		return x.Run
-	}
-	return ""
-}
-
-func (x *Parent) GetTask() string {
-	if x != nil {
-		return x.Task
-	}
-	return ""
-}
-
-func (x *Parent) GetItem() uint32 {
-	if x != nil {
-		return x.Item
-	}
-	return 0
-}
-
-func (x *Parent) GetItemName() string {
-	if x != nil {
-		return x.ItemName
-	}
-	return ""
-}
-
-func (x *Parent) GetFirstRun() string {
-	if x != nil {
-		return x.FirstRun
-	}
-	return ""
-}
-
-func (x *Parent) GetHasTeardowns() bool {
-	if x != nil {
-		return x.HasTeardowns
-	}
-	return false
-}
-
-func (x *Parent) GetIsTeardown() bool {
-	if x != nil {
-		return x.IsTeardown
-	}
-	return false
-}
-
-func (x *Parent) GetOutcome() string {
-	if x != nil {
-		return x.Outcome
-	}
-	return ""
-}
-
-func (x *Parent) GetFailedTasks() []string {
-	if x != nil {
-		return x.FailedTasks
-	}
-	return nil
-}
-
-// ResolvedTask is a task that a workflow's run does not start any more: it ended in the run that this one repeats, a user has
-// marked it, or it could not start.
-type ResolvedTask struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
-	State         RunState               `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`                   // JSON of its output values
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                           // who has marked it
-	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                         // the run in which it ended
-	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"`              // a mapped task without items: each of its values is an empty list
-	Undone        bool                   `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`                  // a teardown has run since the task ended or was marked
-	BeforeHandler bool                   `protobuf:"varint,12,opt,name=before_handler,proto3" json:"before_handler,omitempty"` // a downstream handler has run since the task or its kept items ended
-	Overran       bool                   `protobuf:"varint,13,opt,name=overran,proto3" json:"overran,omitempty"`               // in a rerun of only teardowns: it was running at the timeout of the run that this one continues
-	WasSetup      bool                   `protobuf:"varint,11,opt,name=was_setup,proto3" json:"was_setup,omitempty"`           // it was a setup when it was undone, whatever is deployed later
-	Outstanding   bool                   `protobuf:"varint,10,opt,name=outstanding,proto3" json:"outstanding,omitempty"`       // a teardown that must run, since it did not succeed in an earlier run; state is unspecified
-	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                       // if the task still has to run its other items, state is unspecified
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ResolvedTask) Reset() {
-	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ResolvedTask) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ResolvedTask) ProtoMessage() {}
-
-func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
-func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
-}
-
-func (x *ResolvedTask) GetTask() string {
-	if x != nil {
-		return x.Task
-	}
-	return ""
-}
-
-func (x *ResolvedTask) GetState() RunState {
-	if x != nil {
-		return x.State
-	}
-	return RunState_RUN_STATE_UNSPECIFIED
-}
-
-func (x *ResolvedTask) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *ResolvedTask) GetValues() []byte {
-	if x != nil {
-		return x.Values
-	}
-	return nil
-}
-
-func (x *ResolvedTask) GetBy() string {
-	if x != nil {
-		return x.By
-	}
-	return ""
-}
-
-func (x *ResolvedTask) GetRun() string {
-	if x != nil {
-		return x.Run
-	}
-	return ""
-}
-
-func (x *ResolvedTask) GetNoItems() bool {
-	if x != nil {
-		return x.NoItems
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetUndone() bool {
-	if x != nil {
-		return x.Undone
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetBeforeHandler() bool {
-	if x != nil {
-		return x.BeforeHandler
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetOverran() bool {
-	if x != nil {
-		return x.Overran
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetWasSetup() bool {
-	if x != nil {
-		return x.WasSetup
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetOutstanding() bool {
-	if x != nil {
-		return x.Outstanding
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetKept() *KeptItems {
-	if x != nil {
-		return x.Kept
-	}
-	return nil
-}
-
-// KeptItems are the items of a mapped task that succeeded in earlier runs.
-type KeptItems struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digests       []uint64               `protobuf:"fixed64,1,rep,packed,name=digests,proto3" json:"digests,omitempty"` // the first 8 bytes of each item's SHA-256, big endian
-	Values        [][]byte               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`            // JSON of each item's output values; empty if none wrote anything
-	Only          []string               `protobuf:"bytes,3,rep,name=only,proto3" json:"only,omitempty"`                // if set, only the values with these names were kept
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KeptItems) Reset() {
-	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KeptItems) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KeptItems) ProtoMessage() {}
-
-func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
-func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
-}
-
-func (x *KeptItems) GetDigests() []uint64 {
-	if x != nil {
-		return x.Digests
-	}
-	return nil
-}
-
-func (x *KeptItems) GetValues() [][]byte {
-	if x != nil {
-		return x.Values
-	}
-	return nil
-}
-
-func (x *KeptItems) GetOnly() []string {
-	if x != nil {
-		return x.Only
-	}
-	return nil
-}
-
-// Estimate is the memory usage of a job's latest similar runs: key "estimate/TEAM/STAGE/NAME/RUNS". Jobs whose
-// memory is sized from past usage have these records.
-type Estimate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Runs          string                 `protobuf:"bytes,2,opt,name=runs,proto3" json:"runs,omitempty"`             // identifies the runs: a hash of the parameters that distinguish them
-	Memory        []uint32               `protobuf:"varint,3,rep,packed,name=memory,proto3" json:"memory,omitempty"` // peak memory of each run in MiB, the latest last
-	At            int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`                // when the latest ended
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Estimate) Reset() {
-	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Estimate) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Estimate) ProtoMessage() {}
-
-func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
-func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
-}
-
-func (x *Estimate) GetJob() string {
-	if x != nil {
-		return x.Job
-	}
-	return ""
-}
-
-func (x *Estimate) GetRuns() string {
-	if x != nil {
-		return x.Runs
-	}
-	return ""
-}
-
-func (x *Estimate) GetMemory() []uint32 {
-	if x != nil {
-		return x.Memory
-	}
-	return nil
-}
-
-func (x *Estimate) GetAt() int64 {
-	if x != nil {
-		return x.At
-	}
-	return 0
-}
-
 // Task is one attempt to run an instance or a run: key "task/ID". It corresponds to exactly one Mesos
 // task, and its ID is never reused. Up to a million tasks are in memory, so small fields are grouped: Go
 // lays the struct out in this order. Some rarely set strings are optional only because a pointer is smaller; see Optional.
@@ -5122,7 +3706,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5134,7 +3718,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5147,7 +3731,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Task) GetId() string {
@@ -5849,7 +4433,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5861,7 +4445,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5874,7 +4458,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -5915,7 +4499,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5927,7 +4511,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[37]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5940,7 +4524,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -5962,7 +4546,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5974,7 +4558,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[38]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5987,7 +4571,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -6031,7 +4615,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6043,7 +4627,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[39]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6056,7 +4640,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{39}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -6117,7 +4701,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6129,7 +4713,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[40]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6142,7 +4726,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{40}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Event) GetType() string {
@@ -6336,7 +4920,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6348,7 +4932,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[41]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6361,7 +4945,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{41}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Audit) GetOperation() string {
@@ -6433,7 +5017,7 @@ type TaskWaits struct {
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[42]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6445,7 +5029,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[42]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6458,7 +5042,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{42}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TaskWaits) GetWasServing() bool {
@@ -6542,7 +5126,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[43]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6554,7 +5138,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[43]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6567,7 +5151,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{43}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -6588,7 +5172,7 @@ var File_scheduler_record_record_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a\x1escheduler/record/blocker.proto\x1a scheduler/record/diagnosis.proto\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
+	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a\x1escheduler/record/blocker.proto\x1a scheduler/record/diagnosis.proto\x1a\x1escheduler/record/results.proto\x1a\x1ascheduler/record/run.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1c\n" +
@@ -6958,157 +5542,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xe4\x0e\n" +
-	"\x03Run\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
-	"\x06deploy\x18\x03 \x01(\rR\x06deploy\x121\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\x12F\n" +
-	"\n" +
-	"parameters\x18\x06 \x03(\v2&.perigee.record.v1.Run.ParametersEntryR\n" +
-	"parameters\x12\x14\n" +
-	"\x05group\x18\a \x01(\tR\x05group\x12\x1a\n" +
-	"\bpriority\x18\b \x01(\x05R\bpriority\x12\x18\n" +
-	"\ainstant\x18\t \x01(\x03R\ainstant\x12\x1e\n" +
-	"\n" +
-	"created_at\x18\n" +
-	" \x01(\x03R\n" +
-	"created_at\x12\x1e\n" +
-	"\n" +
-	"started_at\x18\v \x01(\x03R\n" +
-	"started_at\x12\x1a\n" +
-	"\bended_at\x18\f \x01(\x03R\bended_at\x12\x1a\n" +
-	"\battempts\x18\r \x01(\rR\battempts\x12\x1a\n" +
-	"\bfailures\x18\x0e \x01(\rR\bfailures\x12\x18\n" +
-	"\aretries\x18\x0f \x01(\rR\aretries\x12\x12\n" +
-	"\x04task\x18\x10 \x01(\tR\x04task\x12\"\n" +
-	"\frequested_by\x18\x11 \x01(\tR\frequested_by\x12\x16\n" +
-	"\x06missed\x18\x12 \x01(\rR\x06missed\x12\x16\n" +
-	"\x06cancel\x18\x13 \x01(\bR\x06cancel\x12\x14\n" +
-	"\x05given\x18\x14 \x03(\tR\x05given\x12\x16\n" +
-	"\x06pinned\x18\x15 \x01(\bR\x06pinned\x12\"\n" +
-	"\fown_priority\x18\x16 \x01(\bR\fown_priority\x12 \n" +
-	"\vown_retries\x18\x17 \x01(\bR\vown_retries\x12\x1a\n" +
-	"\brerun_of\x18\x18 \x01(\tR\brerun_of\x121\n" +
-	"\x03env\x18\x19 \x03(\v2\x1f.perigee.record.v1.Run.EnvEntryR\x03env\x12\x16\n" +
-	"\x06memory\x18\x1e \x01(\rR\x06memory\x12=\n" +
-	"\tresources\x18\x1f \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
-	"\x06values\x18( \x01(\fR\x06values\x12\x16\n" +
-	"\x06shared\x182 \x01(\tR\x06shared\x121\n" +
-	"\x06parent\x18) \x01(\v2\x19.perigee.record.v1.ParentR\x06parent\x12\x14\n" +
-	"\x05since\x18* \x01(\x03R\x05since\x12\"\n" +
-	"\fmax_parallel\x18+ \x01(\rR\fmax_parallel\x12;\n" +
-	"\bresolved\x18, \x03(\v2\x1f.perigee.record.v1.ResolvedTaskR\bresolved\x12\x1c\n" +
-	"\ttimed_out\x18- \x01(\bR\ttimed_out\x12.\n" +
-	"\x12skip_upstream_wait\x18. \x01(\bR\x12skip_upstream_wait\x12\x1e\n" +
-	"\n" +
-	"child_runs\x18/ \x01(\rR\n" +
-	"child_runs\x12\x12\n" +
-	"\x04zone\x183 \x01(\tR\x04zone\x127\n" +
-	"\bprogress\x184 \x01(\v2\x1b.perigee.record.v1.ProgressR\bprogress\x12\"\n" +
-	"\ftimed_out_at\x185 \x01(\x03R\ftimed_out_at\x12\x18\n" +
-	"\ablocked\x187 \x01(\bR\ablocked\x12\x1e\n" +
-	"\n" +
-	"counts_for\x186 \x01(\x03R\n" +
-	"counts_for\x12\x16\n" +
-	"\x06stayed\x18Z \x01(\bR\x06stayed\x12\x1d\n" +
-	"\tfirst_run\x18\xc3\x01 \x01(\tR\tfirst_run\x12'\n" +
-	"\x0eteardowns_only\x18\xc9\x01 \x01(\bR\x0eteardowns_only\x12'\n" +
-	"\x0eskip_teardowns\x18\xc4\x01 \x01(\bR\x0eskip_teardowns\x12\x1b\n" +
-	"\breplaced\x18\xc5\x01 \x01(\bR\breplaced\x12\x1b\n" +
-	"\blaunched\x18\xc6\x01 \x01(\bR\blaunched\x12#\n" +
-	"\fstale_values\x18\xc7\x01 \x01(\bR\fstale_values\x12%\n" +
-	"\rended_in_time\x18\xc8\x01 \x01(\bR\rended_in_time\x12\x1b\n" +
-	"\brestored\x18\xca\x01 \x01(\bR\brestored\x12\x1d\n" +
-	"\tabandoned\x18\xcb\x01 \x01(\bR\tabandoned\x12 \n" +
-	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x12=\n" +
-	"\n" +
-	"copy_pause\x18\xbe\x01 \x01(\v2\x1c.perigee.record.v1.CopyPauseR\n" +
-	"copy_pause\x1a=\n" +
-	"\x0fParametersEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
-	"\bEnvEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
-	"\tCopyPause\x12\x14\n" +
-	"\x05total\x18\x01 \x01(\x03R\x05total\x12\x14\n" +
-	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9c\x01\n" +
-	"\fRunResources\x12\x17\n" +
-	"\x04cpus\x18\x01 \x01(\rH\x00R\x04cpus\x88\x01\x01\x12\x1b\n" +
-	"\x06memory\x18\x02 \x01(\x03H\x01R\x06memory\x88\x01\x01\x12\x17\n" +
-	"\x04disk\x18\x03 \x01(\x03H\x02R\x04disk\x88\x01\x01\x12\x17\n" +
-	"\x04gpus\x18\x04 \x01(\rH\x03R\x04gpus\x88\x01\x01B\a\n" +
-	"\x05_cpusB\t\n" +
-	"\a_memoryB\a\n" +
-	"\x05_diskB\a\n" +
-	"\x05_gpus\"R\n" +
-	"\bProgress\x120\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x1a.perigee.record.v1.OutcomeR\x05tasks\x12\x14\n" +
-	"\x05final\x18\x02 \x01(\bR\x05final\"\xc2\x01\n" +
-	"\aOutcome\x12\x12\n" +
-	"\x04task\x18\x01 \x01(\rR\x04task\x125\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x1f.perigee.record.v1.OutcomeStateR\x05state\x12\x18\n" +
-	"\astopped\x18\x03 \x01(\bR\astopped\x12\x18\n" +
-	"\aoverran\x18\x05 \x01(\bR\aoverran\x128\n" +
-	"\x06detail\x18\x04 \x01(\v2 .perigee.record.v1.OutcomeDetailR\x06detail\"\xd2\x02\n" +
-	"\rOutcomeDetail\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
-	"\bready_at\x18\x02 \x01(\x03R\bready_at\x12\x14\n" +
-	"\x05items\x18\x03 \x01(\rR\x05items\x12\x12\n" +
-	"\x04kept\x18\x04 \x01(\rR\x04kept\x12\x1c\n" +
-	"\tsucceeded\x18\x05 \x01(\rR\tsucceeded\x12\x16\n" +
-	"\x06failed\x18\x06 \x01(\rR\x06failed\x12\x1c\n" +
-	"\tqueued_at\x18\a \x01(\x03R\tqueued_at\x12\x1e\n" +
-	"\n" +
-	"started_at\x18\b \x01(\x03R\n" +
-	"started_at\x12\x1a\n" +
-	"\bended_at\x18\t \x01(\x03R\bended_at\x12\x10\n" +
-	"\x03run\x18\n" +
-	" \x01(\tR\x03run\x12A\n" +
-	"\ffailed_items\x18\v \x03(\v2\x1d.perigee.record.v1.FailedItemR\ffailed_items\"J\n" +
-	"\n" +
-	"FailedItem\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03run\x18\x03 \x01(\tR\x03run\"\x96\x02\n" +
-	"\x06Parent\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
-	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
-	"\x04task\x18\x03 \x01(\tR\x04task\x12\x12\n" +
-	"\x04item\x18\x04 \x01(\rR\x04item\x12\x1c\n" +
-	"\titem_name\x18\x05 \x01(\tR\titem_name\x12\x1c\n" +
-	"\tfirst_run\x18\x06 \x01(\tR\tfirst_run\x12$\n" +
-	"\rhas_teardowns\x18\a \x01(\bR\rhas_teardowns\x12 \n" +
-	"\vis_teardown\x18\b \x01(\bR\vis_teardown\x12\x18\n" +
-	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\"\n" +
-	"\ffailed_tasks\x18\n" +
-	" \x03(\tR\ffailed_tasks\"\x8f\x03\n" +
-	"\fResolvedTask\x12\x12\n" +
-	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06values\x18\x04 \x01(\fR\x06values\x12\x0e\n" +
-	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
-	"\x03run\x18\x06 \x01(\tR\x03run\x12\x1a\n" +
-	"\bno_items\x18\a \x01(\bR\bno_items\x12\x16\n" +
-	"\x06undone\x18\t \x01(\bR\x06undone\x12&\n" +
-	"\x0ebefore_handler\x18\f \x01(\bR\x0ebefore_handler\x12\x18\n" +
-	"\aoverran\x18\r \x01(\bR\aoverran\x12\x1c\n" +
-	"\twas_setup\x18\v \x01(\bR\twas_setup\x12 \n" +
-	"\voutstanding\x18\n" +
-	" \x01(\bR\voutstanding\x120\n" +
-	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04kept\"Q\n" +
-	"\tKeptItems\x12\x18\n" +
-	"\adigests\x18\x01 \x03(\x06R\adigests\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\fR\x06values\x12\x12\n" +
-	"\x04only\x18\x03 \x03(\tR\x04only\"X\n" +
-	"\bEstimate\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
-	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
-	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\x90\x1b\n" +
+	"signatures\"\x90\x1b\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -7351,24 +5785,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fRolloutPause\x12\x1d\n" +
 	"\x19ROLLOUT_PAUSE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ROLLOUT_PAUSE_BY_PERSON\x10\x01\x12\x1c\n" +
-	"\x18ROLLOUT_PAUSE_BY_FAILURE\x10\x02*\xc7\x01\n" +
-	"\bRunState\x12\x19\n" +
-	"\x15RUN_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
-	"\x11RUN_STATE_WAITING\x10\x01\x12\x14\n" +
-	"\x10RUN_STATE_ACTIVE\x10\x02\x12\x17\n" +
-	"\x13RUN_STATE_SUCCEEDED\x10\x03\x12\x14\n" +
-	"\x10RUN_STATE_FAILED\x10\x04\x12\x17\n" +
-	"\x13RUN_STATE_CANCELLED\x10\x05\x12\x15\n" +
-	"\x11RUN_STATE_SKIPPED\x10\x06\x12\x14\n" +
-	"\x10RUN_STATE_MISSED\x10\a*\xd6\x01\n" +
-	"\fOutcomeState\x12\x19\n" +
-	"\x15OUTCOME_STATE_WAITING\x10\x00\x12\x19\n" +
-	"\x15OUTCOME_STATE_RUNNING\x10\x01\x12\x1b\n" +
-	"\x17OUTCOME_STATE_SUCCEEDED\x10\x02\x12\x18\n" +
-	"\x14OUTCOME_STATE_FAILED\x10\x03\x12\x1b\n" +
-	"\x17OUTCOME_STATE_CANCELLED\x10\x04\x12\x19\n" +
-	"\x15OUTCOME_STATE_SKIPPED\x10\x05\x12!\n" +
-	"\x1dOUTCOME_STATE_UPSTREAM_FAILED\x10\x06*\xb2\x02\n" +
+	"\x18ROLLOUT_PAUSE_BY_FAILURE\x10\x02*\xb2\x02\n" +
 	"\tTaskState\x12\x1a\n" +
 	"\x16TASK_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TASK_STATE_PENDING\x10\x01\x12\x18\n" +
@@ -7407,8 +5824,8 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_record_proto_rawDescData
 }
 
-var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -7416,164 +5833,137 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(DeployKind)(0),         // 3: perigee.record.v1.DeployKind
 	(RolloutPhase)(0),       // 4: perigee.record.v1.RolloutPhase
 	(RolloutPause)(0),       // 5: perigee.record.v1.RolloutPause
-	(RunState)(0),           // 6: perigee.record.v1.RunState
-	(OutcomeState)(0),       // 7: perigee.record.v1.OutcomeState
-	(TaskState)(0),          // 8: perigee.record.v1.TaskState
-	(Fault)(0),              // 9: perigee.record.v1.Fault
-	(StartupStage)(0),       // 10: perigee.record.v1.StartupStage
-	(*Entry)(nil),           // 11: perigee.record.v1.Entry
-	(*Put)(nil),             // 12: perigee.record.v1.Put
-	(*Cluster)(nil),         // 13: perigee.record.v1.Cluster
-	(*AbsentAgents)(nil),    // 14: perigee.record.v1.AbsentAgents
-	(*Outage)(nil),          // 15: perigee.record.v1.Outage
-	(*Leader)(nil),          // 16: perigee.record.v1.Leader
-	(*Job)(nil),             // 17: perigee.record.v1.Job
-	(*SourceCheck)(nil),     // 18: perigee.record.v1.SourceCheck
-	(*Intent)(nil),          // 19: perigee.record.v1.Intent
-	(*RemovedJob)(nil),      // 20: perigee.record.v1.RemovedJob
-	(*RejectedSecret)(nil),  // 21: perigee.record.v1.RejectedSecret
-	(*InstanceNumbers)(nil), // 22: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 23: perigee.record.v1.Scaling
-	(*ScaleSnapshot)(nil),   // 24: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 25: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 26: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 27: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 28: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 29: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 30: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 31: perigee.record.v1.Rollout
-	(*Group)(nil),           // 32: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 33: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 34: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 35: perigee.record.v1.Run
-	(*CopyPause)(nil),       // 36: perigee.record.v1.CopyPause
-	(*RunResources)(nil),    // 37: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 38: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 39: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 40: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 41: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 42: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 43: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 44: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 45: perigee.record.v1.Estimate
-	(*Task)(nil),            // 46: perigee.record.v1.Task
-	(*Retry)(nil),           // 47: perigee.record.v1.Retry
-	(*Timeline)(nil),        // 48: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 49: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 50: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 51: perigee.record.v1.Event
-	(*Audit)(nil),           // 52: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 53: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 54: perigee.record.v1.Probation
-	nil,                     // 55: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 56: perigee.record.v1.Job.RejectedSecretsEntry
-	nil,                     // 57: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 58: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 59: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 60: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 61: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 62: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 63: perigee.record.v1.Group.LinksEntry
-	nil,                     // 64: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 65: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 66: perigee.record.v1.Run.EnvEntry
-	nil,                     // 67: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 68: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 69: perigee.record.v1.Restored
-	(*Trust)(nil),           // 70: perigee.record.v1.Trust
-	(*Results)(nil),         // 71: perigee.record.v1.Results
-	(*Wait)(nil),            // 72: perigee.record.v1.Wait
-	(*Stopwatch)(nil),       // 73: perigee.record.v1.Stopwatch
-	(*DeployFailure)(nil),   // 74: perigee.record.v1.DeployFailure
-	(ArtifactMethod)(0),     // 75: perigee.record.v1.ArtifactMethod
-	(*Diagnosis)(nil),       // 76: perigee.record.v1.Diagnosis
+	(TaskState)(0),          // 6: perigee.record.v1.TaskState
+	(Fault)(0),              // 7: perigee.record.v1.Fault
+	(StartupStage)(0),       // 8: perigee.record.v1.StartupStage
+	(*Entry)(nil),           // 9: perigee.record.v1.Entry
+	(*Put)(nil),             // 10: perigee.record.v1.Put
+	(*Cluster)(nil),         // 11: perigee.record.v1.Cluster
+	(*AbsentAgents)(nil),    // 12: perigee.record.v1.AbsentAgents
+	(*Outage)(nil),          // 13: perigee.record.v1.Outage
+	(*Leader)(nil),          // 14: perigee.record.v1.Leader
+	(*Job)(nil),             // 15: perigee.record.v1.Job
+	(*SourceCheck)(nil),     // 16: perigee.record.v1.SourceCheck
+	(*Intent)(nil),          // 17: perigee.record.v1.Intent
+	(*RemovedJob)(nil),      // 18: perigee.record.v1.RemovedJob
+	(*RejectedSecret)(nil),  // 19: perigee.record.v1.RejectedSecret
+	(*InstanceNumbers)(nil), // 20: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 21: perigee.record.v1.Scaling
+	(*ScaleSnapshot)(nil),   // 22: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 23: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 24: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 25: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 26: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 27: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 28: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 29: perigee.record.v1.Rollout
+	(*Group)(nil),           // 30: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 31: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 32: perigee.record.v1.CheckedTask
+	(*Task)(nil),            // 33: perigee.record.v1.Task
+	(*Retry)(nil),           // 34: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 35: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 36: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 37: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 38: perigee.record.v1.Event
+	(*Audit)(nil),           // 39: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 40: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 41: perigee.record.v1.Probation
+	nil,                     // 42: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 43: perigee.record.v1.Job.RejectedSecretsEntry
+	nil,                     // 44: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 45: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 46: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 47: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 48: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 49: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 50: perigee.record.v1.Group.LinksEntry
+	nil,                     // 51: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 52: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 53: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 54: perigee.record.v1.Restored
+	(*Trust)(nil),           // 55: perigee.record.v1.Trust
+	(*Results)(nil),         // 56: perigee.record.v1.Results
+	(*Wait)(nil),            // 57: perigee.record.v1.Wait
+	(*Stopwatch)(nil),       // 58: perigee.record.v1.Stopwatch
+	(*DeployFailure)(nil),   // 59: perigee.record.v1.DeployFailure
+	(RunState)(0),           // 60: perigee.record.v1.RunState
+	(ArtifactMethod)(0),     // 61: perigee.record.v1.ArtifactMethod
+	(*RunResources)(nil),    // 62: perigee.record.v1.RunResources
+	(*Diagnosis)(nil),       // 63: perigee.record.v1.Diagnosis
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
-	12, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
-	12, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	69, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	70, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
-	15, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
-	20, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
-	14, // 6: perigee.record.v1.Cluster.absent_agents:type_name -> perigee.record.v1.AbsentAgents
-	28, // 7: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	27, // 8: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	26, // 9: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	71, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	72, // 11: perigee.record.v1.Job.wait:type_name -> perigee.record.v1.Wait
-	25, // 12: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	23, // 13: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	23, // 14: perigee.record.v1.Job.scale:type_name -> perigee.record.v1.Scaling
-	23, // 15: perigee.record.v1.Job.past_scalings:type_name -> perigee.record.v1.Scaling
-	55, // 16: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	72, // 17: perigee.record.v1.Job.dependency:type_name -> perigee.record.v1.Wait
-	19, // 18: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
-	56, // 19: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
-	18, // 20: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
+	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
+	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
+	54, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	55, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	13, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
+	18, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
+	12, // 6: perigee.record.v1.Cluster.absent_agents:type_name -> perigee.record.v1.AbsentAgents
+	26, // 7: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	25, // 8: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	24, // 9: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	56, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	57, // 11: perigee.record.v1.Job.wait:type_name -> perigee.record.v1.Wait
+	23, // 12: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	21, // 13: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	21, // 14: perigee.record.v1.Job.scale:type_name -> perigee.record.v1.Scaling
+	21, // 15: perigee.record.v1.Job.past_scalings:type_name -> perigee.record.v1.Scaling
+	42, // 16: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	57, // 17: perigee.record.v1.Job.dependency:type_name -> perigee.record.v1.Wait
+	17, // 18: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
+	43, // 19: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	16, // 20: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
 	2,  // 21: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	73, // 22: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	28, // 23: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	58, // 22: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	26, // 23: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
 	0,  // 24: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
 	1,  // 25: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 26: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 27: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	57, // 28: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	58, // 29: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	59, // 30: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	30, // 31: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	74, // 32: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
-	6,  // 33: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	24, // 34: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	44, // 28: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	45, // 29: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	46, // 30: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	28, // 31: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	59, // 32: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
+	60, // 33: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	22, // 34: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	4,  // 35: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
 	4,  // 36: perigee.record.v1.Rollout.reached:type_name -> perigee.record.v1.RolloutPhase
-	73, // 37: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	58, // 37: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
 	2,  // 38: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
 	5,  // 39: perigee.record.v1.Rollout.pause:type_name -> perigee.record.v1.RolloutPause
-	60, // 40: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	61, // 41: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	62, // 42: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	47, // 40: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	48, // 41: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	49, // 42: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
 	2,  // 43: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	33, // 44: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	63, // 45: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	64, // 46: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	24, // 47: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	6,  // 48: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	65, // 49: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	66, // 50: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	37, // 51: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	42, // 52: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	43, // 53: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	38, // 54: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	36, // 55: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
-	39, // 56: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	7,  // 57: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	40, // 58: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	41, // 59: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	6,  // 60: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	44, // 61: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	8,  // 62: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	9,  // 63: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	67, // 64: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	53, // 65: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	49, // 66: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	10, // 67: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	75, // 68: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	47, // 69: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	49, // 70: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	8,  // 71: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	52, // 72: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	37, // 73: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	76, // 74: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
-	54, // 75: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	68, // 76: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	22, // 77: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	21, // 78: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	34, // 79: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	80, // [80:80] is the sub-list for method output_type
-	80, // [80:80] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	31, // 44: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	50, // 45: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	51, // 46: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	22, // 47: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	6,  // 48: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	7,  // 49: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	52, // 50: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	40, // 51: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	36, // 52: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	8,  // 53: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	61, // 54: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	34, // 55: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	36, // 56: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	6,  // 57: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	39, // 58: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	62, // 59: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	63, // 60: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
+	41, // 61: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	53, // 62: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	20, // 63: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	19, // 64: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	32, // 65: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -7585,20 +5975,20 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_blocker_proto_init()
 	file_scheduler_record_diagnosis_proto_init()
 	file_scheduler_record_results_proto_init()
+	file_scheduler_record_run_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[20].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[26].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[35].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[42].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[24].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
-			NumEnums:      11,
-			NumMessages:   58,
+			NumEnums:      9,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
