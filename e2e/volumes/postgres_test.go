@@ -83,9 +83,10 @@ func postgresKeepsEveryRow(t *testing.T, options mesostest.AgentOptions) {
 	w.Must("deploy", file("16MB", 0.25, "256MiB"))
 	check("a deploy with less CPU", 256*api.MiB, 0.25)
 	require.NotZero(t, w.CLI("deploy", file("invalid", 2, "256MiB")).Code)
-	check("a failed deploy", 256*api.MiB, 0.25)
+	w.Must("rollback", "--yes", job) // the failed version has started on the volume, so a person decides
+	check("a failed deploy and its rollback", 256*api.MiB, 0.25)
 	w.Must("rollback", "--yes", job, "--to", "1")
-	check("a rollback", 256*api.MiB, 0.5)
+	check("a rollback to the first deploy", 256*api.MiB, 0.5)
 
 	agent := c.Real.Agent(volume.Host)
 	killLeadingMaster(c, t)
