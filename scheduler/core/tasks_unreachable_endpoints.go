@@ -29,15 +29,6 @@ func (s *state) confirmedInstances(j *job) outage.Service {
 	return service
 }
 
-func (j *job) countUnconfirmedEndpoints() (n int) {
-	for _, t := range j.unreachableTasks() {
-		if t.rec.IsUnconfirmedEndpoint() && !t.isWithheld() {
-			n++
-		}
-	}
-	return n
-}
-
 // reviewEndpoint decides whether an unreachable task is an unconfirmed endpoint.
 func (ts *tasks) reviewEndpoint(t *task, service outage.Service) {
 	if !t.rec.Waits.GetWasServing() || t.stopping() {
