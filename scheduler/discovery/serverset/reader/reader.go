@@ -77,7 +77,11 @@ func (r *Reader) Members(set string) ([]Member, <-chan zk.Event, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := r.checkEmpty(set); err != nil {
+	err = r.checkEmpty(set)
+	if errors.Is(err, zk.ErrNoNode) { // removed meanwhile
+		return r.Members(set)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	r.mu.Lock()
@@ -189,11 +193,14 @@ func (r *Reader) Targets(p string) ([]string, error) {
 	}
 	names, _, err := r.conn.Children(p)
 	for _, name := range names {
-		if err == nil {
-			var below []string
-			below, err = r.Targets(path.Join(p, name))
-			out = append(out, below...)
+		below, err := r.Targets(path.Join(p, name))
+		if errors.Is(err, zk.ErrNoNode) {
+			continue // removed meanwhile
 		}
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, below...)
 	}
 	slices.Sort(out)
 	return out, err
