@@ -60,9 +60,10 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		}},
 		{"bakes, paused", baking, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
 		{"bakes, its job is paused", baking, true, nil, report{held: api.HeldByJob, waits: "the job is paused"}},
-		{"asks its gate", gate, false, nil, report{
-			waits: "the gate has not responded yet", deadline: 3*minute + second, pulse: 5*minute + second,
-		}},
+		{"asks its gate", gate, false, func(r *record.Rollout) { r.Reached, r.ProgressAt = gate, 2*minute+2*second },
+			report{waits: "the gate has not responded yet", deadline: 5*minute + 2*second, pulse: 5*minute + second}},
+		{"asks its gate again, after a relapse", gate, false, func(r *record.Rollout) { r.Reached = gate },
+			report{waits: "the gate has not responded yet", deadline: 15*minute + second, pulse: 5*minute + second}},
 		{"asks its gate, paused", gate, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
 		{"waits for somebody", promotion, false, nil, report{waits: "to be promoted", pulse: 5*minute + second}},
 		{"waits for somebody, no pulse came", promotion, false, func(r *record.Rollout) { r.PulseMissed = true },
