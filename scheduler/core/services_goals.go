@@ -165,12 +165,14 @@ func (j *job) stableVersion() reconcile.Version {
 // baseVersion returns the version for an instance that remembers no other. That is the stable one. But once a rollback
 // has begun to leave that, it is only for instances that have served it, or may find its data.
 func (j *job) baseVersion(s *slot) reconcile.Version {
-	if d := j.unfinishedRollback(); d != nil && d.rec.State.Terminal() {
-		if s.state().Served != j.stableVersion() && !d.class.isStateful() {
-			return d.class.version()
-		}
+	d := j.unfinishedRollback()
+	if d == nil || d.class.isStateful() || s.state().Served == j.stableVersion() {
+		return j.stableVersion()
 	}
-	return j.stableVersion()
+	if r := j.rollout; r != nil && r.deploy == d && r.isBlueGreen() { // the stable set still has all traffic
+		return j.stableVersion()
+	}
+	return d.class.version()
 }
 
 // hasFailedRollback reports whether the last deploy that has moved instances may have ended halfway back to the job's

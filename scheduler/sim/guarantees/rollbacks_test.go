@@ -67,6 +67,16 @@ func (w *world) checkRollbackOrder(t *task) {
 	}
 }
 
+// checkAddedInRollback checks a new task. A rollback gives the version that it leaves to no further instance.
+func (w *world) checkAddedInRollback(t *task) {
+	in := w.instances[t.Instance]
+	isNew := in.isAdded && in.lastServed == noVersion && in.lastLaunched == noVersion
+	isRolling := w.rollout != nil && w.rollout.Phase != migrating && w.latest().isRollingBack() && !w.phase.isBlueGreen
+	if isNew && isRolling && !w.service.hasVolumes && t.version != w.target() {
+		w.fail(violation{5, "an instance that is added during a rollback starts on another version"})
+	}
+}
+
 // stalledRollback reports a rollback that waits only for tasks that were unready before its deploy.
 func (w *world) stalledRollback() *violation {
 	d := w.latest()

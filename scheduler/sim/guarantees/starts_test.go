@@ -16,6 +16,7 @@ func (w *world) checkStart(t *task) {
 	}
 	w.checkSurge(t)
 	w.checkRollbackOrder(t)
+	w.checkAddedInRollback(t)
 	if v := w.expectedVersion(t); v != noVersion && t.version != v {
 		w.fail(violation{1, "an instance starts on the wrong version"})
 	}
@@ -42,7 +43,10 @@ func (w *world) expectedVersion(t *task) version {
 		}
 		return noVersion
 	}
+	isRestarting := in.wasMoved && in.madeWayFor != noVersion && last != nil && last.version == in.lastServed
 	switch {
+	case d.isComplete() && isRestarting && t.version == last.version: // a restart keeps the version until it serves
+		return last.version
 	case d.isComplete():
 		return w.target()
 	case w.isStoppedByFailure(d) && in.madeWayFor == d.version && !in.wasMoved:
@@ -65,7 +69,8 @@ func (w *world) expectedVersion(t *task) version {
 
 // checkPredecessor checks a new task against another one of its instance.
 func (w *world) checkPredecessor(t, old *task) {
-	isRestart := old.version == t.version && (old.Deploy == t.Deploy || w.rollout == nil)
+	hadRollout := w.rollout != nil || w.latest().was == rollingBack // a step may start a task, and then stop the rollback
+	isRestart := old.version == t.version && (old.Deploy == t.Deploy || !hadRollout)
 	hasThird := w.hasTask(t.Instance, func(o *task) bool { return o != t && o != old })
 	isLone := !old.hasOverlapped && !hasThird && (old.wasAlone || !old.wasStopping)
 	isOtherSet := w.phase.isBlueGreen && !isRestart
