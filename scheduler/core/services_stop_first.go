@@ -3,6 +3,7 @@ package core
 import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A task stops before its replacement serves if its job says so, or if the new one does not fit next to it. Otherwise a
@@ -12,16 +13,26 @@ import (
 // their way.
 const capacityWait = 5_000
 
-// CheckStop implements reconcile.Placement. Unless it allows the stop, it schedules another reconciliation.
+// CheckStop implements reconcile.Placement.
 func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Verdict {
-	old := sv.taskByID[id]
+	return sv.checkStop(sv.taskByID[id], version, nil)
+}
+
+// CheckYield implements reconcile.Placement.
+func (sv *services) CheckYield(spareID, pendingID string) reconcile.Verdict {
+	pending := sv.taskByID[pendingID]
+	return sv.checkStop(sv.taskByID[spareID], pending.class.version(), pending.rec)
+}
+
+// checkStop schedules another reconciliation, unless it allows the stop. yieldsTo is as in placement.Stop.
+func (sv *services) checkStop(old *task, version reconcile.Version, yieldsTo *record.Task) reconcile.Verdict {
 	j, instance := old.job, old.rec.Instance
 	if !sv.hasScanBudget(j) {
 		return reconcile.Verdict{IsDeferred: true}
 	}
 	s, next := j.slot(instance), j.classOf(version)
 	replacement := s.onVersion(next.version())
-	stop := placement.Stop{Task: old.rec, Class: old.Class(), Next: next.placing, Pin: s.agent,
+	stop := placement.Stop{Task: old.rec, Class: old.Class(), Next: next.placing, Pin: s.agent, YieldsTo: yieldsTo,
 		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: replacement != nil && replacement != old}
 	if next.isStateful() {
 		stop.Demand = sv.placer.Reserver.Compare(next.placing, instance)

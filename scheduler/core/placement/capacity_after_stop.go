@@ -117,7 +117,8 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	for _, place := range p.kept[a.id] {
 		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
 		isForOtherDeploy := !isAwaited && cl.binding == nil
-		bindsOwnJob := k.Awaited && (p.checksStop || isForOtherDeploy)
+		isForSameInstance := p.yieldsTo != nil && p.yieldsTo.Instance == k.Instance
+		bindsOwnJob := k.Awaited && !isForSameInstance && (p.checksStop || isForOtherDeploy)
 		applies := !k.WithinJob
 		if isOwn {
 			applies = bindsOwnJob

@@ -19,6 +19,8 @@ type Stop struct {
 	Demand   Demand // of an instance with a reservation
 	// IsQueued means that the replacement is pending, and has found no room beside the task.
 	IsQueued bool
+	// YieldsTo is the pending task of the job that gets the room, or nil if the task's own replacement does.
+	YieldsTo *record.Task
 }
 
 // CheckStop returns why a task must keep running, or "" if its replacement could start.
@@ -85,6 +87,7 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 	}
 	p.resolveAffinity(s.Next) // creates its indexes
 	count(-1)
+	p.yieldsTo = s.YieldsTo
 	p.prepareRules(s.Next)
 	if len(s.Next.shares.all) > 0 {
 		for t, stays := range s.Next.placed {
@@ -94,7 +97,7 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 		}
 	}
 	return func() {
-		p.stopping = nil
+		p.stopping, p.yieldsTo = nil, nil
 		count(1)
 	}
 }

@@ -24,11 +24,10 @@ func (r *reconciler) reclaimWithheld(instances []instance) {
 	r.reclaim(owner, spare, pending)
 }
 
-// reclaimReplacement stops the second task of an unready instance, if another instance has no capacity for its
-// first. The replacement is queued again, behind that.
+// reclaimReplacement stops a replacement that is unlikely to become ready, if another instance has no capacity for its
+// first task. The replacement is queued again, behind that.
 func (r *reconciler) reclaimReplacement(instances []instance) {
 	isLaunched := func(t *Task) bool { return t.State != Pending }
-	isStuck := func(t *Task) bool { return t.Mark != Unmarked && t.State == Unready && t.IsBroken }
 	var pending, spare *Task
 	var owner *instance
 	for i := range instances {
@@ -38,11 +37,23 @@ func (r *reconciler) reclaimReplacement(instances []instance) {
 		}
 		if find(in.Tasks, isLaunched) == nil {
 			pending = cmp.Or(pending, find(in.Tasks, (*Task).isQueued))
-		} else if old := find(in.Tasks, isStuck); old != nil && in.newest(old.Version).State == Starting {
-			spare, owner = in.newest(old.Version), in
+		} else if stuck := in.stuckReplacement(); stuck != nil {
+			spare, owner = stuck, in
 		}
 	}
 	r.reclaim(owner, spare, pending)
+}
+
+// stuckReplacement returns the starting replacement of a marked task if either of them is broken, and otherwise nil.
+func (in *instance) stuckReplacement() *Task {
+	old := find(in.Tasks, func(t *Task) bool { return t.Mark != Unmarked && t.isEstablished() })
+	if old == nil {
+		return nil
+	}
+	if replacement := in.newest(old.Version); replacement.State == Starting && (old.IsBroken || replacement.IsBroken) {
+		return replacement
+	}
+	return nil
 }
 
 // reclaim stops a spare task if a pending one needs its capacity, and could then start. It reports whether it did.
@@ -51,7 +62,7 @@ func (r *reconciler) reclaim(owner *instance, spare, pending *Task) bool {
 	if pending == nil || spare == nil || !r.placement.NeedsCapacity(pending.ID, spare.ID) {
 		return false
 	}
-	agent := r.placement.CheckStop(spare.ID, pending.Version).Agent
+	agent := r.placement.CheckYield(spare.ID, pending.ID).Agent
 	if agent != "" {
 		r.stop(owner, spare, Stop{Cause: Yields, Other: pending.ID, Agent: agent})
 	}
