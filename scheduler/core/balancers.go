@@ -307,7 +307,8 @@ func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 // upstreamOf returns the load balancer's entry for a task, nil if it should have none.
 func (b *balancers) upstreamOf(t *task) *record.Upstream {
 	balancer := balancerOf(t)
-	canServe := t.rec.State == taskRunning && !t.stopping() && (t.rec.Ready || t.rec.Proven)
+	isJoining := t.rec.Proven && !(b.isDisconnected(t) && t.hasServingSibling())
+	canServe := t.rec.State == taskRunning && !t.stopping() && (t.rec.Ready || isJoining)
 	if balancer == nil || !(canServe || t.rec.IsUnconfirmedEndpoint()) || !getsTraffic(t) {
 		return nil
 	}
