@@ -30,8 +30,10 @@ func (t task) isWithheld() bool           { return t.slot.job.rec.IsWithheld(t.r
 func (t task) hasServed() bool            { return t.rec.ReadyAt != 0 && !t.isWithheld() }
 func (t task) wasRestarted() bool         { return reconcile.Version(t.rec.Successor) == t.version() }
 
+// isOverlappedBy reports whether a later task has run while t was stopping.
 func (t task) isOverlappedBy(other task) bool {
-	return other.rec.Attempt > t.rec.Attempt && other.rec.LaunchedAt != 0
+	hadEnded := !other.isLive() && other.rec.EndedAt < t.rec.StopAt
+	return other.rec.Attempt > t.rec.Attempt && other.rec.LaunchedAt != 0 && !hadEnded
 }
 
 // pastEvents returns the events of a task's life so far.
