@@ -62,6 +62,11 @@ func (j *job) isRollingBack() bool {
 	return j.rollout != nil && j.rollout.rec.Phase == phaseRollingBack
 }
 
+// isRolledBack reports whether the job is returning to another version than the task's.
+func (t *task) isRolledBack() bool {
+	return t.job.isRollingBack() && t.class.version() != t.job.target().class.version()
+}
+
 func (j *job) updateReason() string {
 	if j.isRollingBack() {
 		return fmt.Sprintf("rolling back to deploy %d", j.rec.Deploy)
@@ -70,7 +75,7 @@ func (j *job) updateReason() string {
 }
 
 func (sv *services) replacedReason(old, next *task) string {
-	if old.job.isRollingBack() && old.class.version() != next.class.version() {
+	if old.isRolledBack() && old.class.version() != next.class.version() {
 		return old.job.updateReason()
 	}
 	reason := fmt.Sprintf("replaced by %s of deploy %d", next.rec.Id, next.rec.Deploy)
@@ -81,7 +86,7 @@ func (sv *services) replacedReason(old, next *task) string {
 }
 
 func (t *task) obsoleteReason(successor reconcile.Version) string {
-	if t.job.isRollingBack() || successor == t.job.target().class.version() {
+	if t.isRolledBack() || successor == t.job.target().class.version() {
 		return t.job.updateReason()
 	}
 	return abandonedReason(t.class.deploy, t.class.deploy.rec.State)
