@@ -51,7 +51,8 @@ func passMonth(w *world) {
 	isAway := func(a *agent) bool { return (a.isLost || a.isDrained) && w.neverReplaces() }
 	isToBlame := func(t *task) bool {
 		isExcused := w.rollout == nil && w.isUntouchedBySpec(t.Instance)
-		return t.Deploy == w.job.Deploy && t.failsCheck() && !isExcused
+		isSkipped := w.rollout.GetSkipped()[t.Instance]
+		return t.Deploy == w.job.Deploy && t.failsCheck() && !isExcused && !isSkipped
 	}
 	holdsUpStep := func(t *task) bool { return t.isCutOff() && w.rollout != nil && w.isInStep(t.Instance) }
 	isHopeless := w.isTooLarge(w.target()) && !w.stopsFirst() && !slices.ContainsFunc(w.tasks, holdsUpStep)

@@ -3,6 +3,7 @@ package guarantees
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -183,7 +184,8 @@ func (w *world) awaitedInstances(v version, replacesNoTask bool) (n int) {
 		if w.hasTask(i, runs(v)) || replacesNoTask && w.isUntouchedBySpec(i) || isStarved && w.isOptional(i) {
 			continue
 		}
-		if spare > 0 && (w.isTolerated(i) || replacesNoTask && in.crashes[v] > 0) {
+		awaitsOffer := w.service.isPerAgent && in.home != nil && w.since(in.home.repairedAt) < time.Second
+		if spare > 0 && (w.isTolerated(i) || awaitsOffer || replacesNoTask && in.crashes[v] > 0) {
 			spare--
 		} else {
 			n++
