@@ -23,7 +23,7 @@ func TestVersion_FollowsTagsLikeGoBuild(t *testing.T) {
 	require.Equal(t, "v0.0.0-dev", run(t, `"$0"`, script))
 
 	run(t, `git init -q && git config user.name Tester && git config user.email tester@example.com
-echo 'module example.com/program' >go.mod && echo 'go 1.26' >>go.mod
+echo 'module example.com/program' >go.mod && echo 'go 1.27' >>go.mod
 echo 'package main; func main() {}' >main.go && git add .`)
 	const commit = "git commit -qam change --allow-empty"
 	for _, step := range []struct{ command, want string }{

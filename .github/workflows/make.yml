@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: ${{ inputs.timeout }}
     container:
       # The tests need Debian's packages, and root to create namespaces and to mount file systems.
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
       volumes:
         - /tmp # the overlay mounts of container images cannot be on the container's own overlay

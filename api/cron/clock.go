@@ -17,7 +17,7 @@ const (
 // spanFrom returns a span of loc that starts at instant t. The offset may stay the same at its end:
 // sometimes only the zone's abbreviation changes, or nothing at all.
 //
-// ZoneBounds (Go 1.26) is only exact near clock changes. Where a zone's table ends and its rule takes
+// ZoneBounds is only exact near clock changes. Where a zone's table ends and its rule takes
 // over, the start may lie in the previous span, so spanFrom ignores the start. On 31 December of a leap
 // year the end may be in the past, because ZoneBounds counts 365 days a year.
 func spanFrom(loc *time.Location, t int64) span {

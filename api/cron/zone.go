@@ -10,7 +10,7 @@ import (
 	_ "time/tzdata" // zones work on machines without an IANA database
 )
 
-// zoneNames lists the zones in the IANA database (public domain) of Go 1.26, one per line. It is only
+// zoneNames lists the zones in the IANA database (public domain), one per line. It is only
 // used for suggestions: other zones also load if the machine's database has them.
 //
 //go:embed zones.txt

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/devcluster/container"
@@ -55,7 +55,7 @@ type fixture struct {
 func newFixture(t *testing.T) fixture {
 	t.Helper()
 	b := fixture{
-		t, filepath.Join(t.TempDir(), "sandbox"), filepath.Join(t.TempDir(), "state"), "MARK=" + uuid.NewString(),
+		t, filepath.Join(t.TempDir(), "sandbox"), filepath.Join(t.TempDir(), "state"), "MARK=" + uuid.New().String(),
 	}
 	require.NoError(t, sandbox.Create(b.sandbox, ""))
 	b.fifo("ready")

@@ -32,7 +32,7 @@ func enterRepository(t *testing.T, sources map[string]string) {
 	}
 	t.Setenv(testtier.Variable, "check")
 	t.Setenv("CI", "true")
-	require.NoError(t, os.WriteFile("go.mod", []byte("module "+module+"\ngo 1.26\n"), 0o644))
+	require.NoError(t, os.WriteFile("go.mod", []byte("module "+module+"\ngo 1.27\n"), 0o644))
 	for dir, source := range sources {
 		require.NoError(t, os.MkdirAll(dir, 0o755))
 		require.NoError(t,

@@ -116,7 +116,7 @@ func (m machine) fullRun(tier testtier.Tier) string {
 	}
 	isConfined := m.root && !m.mounts
 	if !m.apt || needsRootAndConda && isConfined {
-		return `docker run --rm --init --privileged -v /tmp -v "$PWD:/src" -w /src golang:1.26-bookworm ` +
+		return `docker run --rm --init --privileged -v /tmp -v "$PWD:/src" -w /src golang:1.27-bookworm ` +
 			`bash -c '` + setup + command + `'`
 	}
 	if !needsRootAndConda {
