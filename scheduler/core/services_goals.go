@@ -217,7 +217,7 @@ func (r *jobRollout) adds(position int) bool {
 }
 
 // isUnprovenFor reports whether an instance has joined a deploy whose version is not ready anywhere yet. It starts on
-// the old version, or a scale would add nothing that serves.
+// baseVersion, which has worked before.
 func (r *jobRollout) isUnprovenFor(s *slot) bool {
 	back, began := r.fallback(), r.deploy.rec.CreatedAt
 	if r.rec.HasBeenReady || back == nil || r.beganPaused() || back.class.spec.PerAgent != r.job.isPerAgent() {

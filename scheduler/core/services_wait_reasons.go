@@ -30,6 +30,9 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 		if !j.wantsInstance(t.rec.Instance) {
 			return fmt.Sprintf("%s, and task %s needs its capacity", j.stopReason(), stop.Other)
 		}
+		if t.rec.ReadyAt == 0 {
+			return fmt.Sprintf("it has not become ready, and task %s needs its capacity", stop.Other)
+		}
 		return fmt.Sprintf("it gets no traffic, and task %s needs its capacity", stop.Other)
 	case reconcile.MoveCancelled:
 		return "the move of its instance was cancelled: there is no capacity while the old task runs"

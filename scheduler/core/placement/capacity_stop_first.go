@@ -86,8 +86,8 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 		}
 	}
 	p.resolveAffinity(s.Next) // creates its indexes
-	count(-1)
 	p.yieldsTo = s.YieldsTo
+	count(-1)
 	p.prepareRules(s.Next)
 	if len(s.Next.shares.all) > 0 {
 		for t, stays := range s.Next.placed {
@@ -97,8 +97,8 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 		}
 	}
 	return func() {
-		p.stopping, p.yieldsTo = nil, nil
 		count(1)
+		p.stopping, p.yieldsTo = nil, nil
 	}
 }
 

@@ -44,7 +44,8 @@ func (r *reconciler) reclaimReplacement(instances []instance) {
 	r.reclaim(owner, spare, pending)
 }
 
-// stuckReplacement returns the starting replacement of a marked task if either of them is broken, and otherwise nil.
+// stuckReplacement returns the starting replacement of a marked task if either of them is broken, and otherwise nil. A
+// replacement counts as broken only while an update leaves its version.
 func (in *instance) stuckReplacement() *Task {
 	old := find(in.Tasks, func(t *Task) bool { return t.Mark != Unmarked && t.isEstablished() })
 	if old == nil {
