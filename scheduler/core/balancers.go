@@ -304,11 +304,23 @@ func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 	return slices.DeleteFunc(add, func(u *record.Upstream) bool { return registered[u.Address] }), remove
 }
 
+// mayJoin reports whether a task that is not ready yet belongs in the load balancer. One on a disconnected agent does not
+// while another serves its instance. It then sets a timer, since nothing touches the job when the agent returns.
+func (b *balancers) mayJoin(t *task) bool {
+	if !t.rec.Proven {
+		return false
+	}
+	if b.isDisconnected(t) && t.job.slot(t.rec.Instance).find(b.serves) != nil {
+		b.touchAt(t.job, b.now+capacityWait)
+		return false
+	}
+	return true
+}
+
 // upstreamOf returns the load balancer's entry for a task, nil if it should have none.
 func (b *balancers) upstreamOf(t *task) *record.Upstream {
 	balancer := balancerOf(t)
-	isJoining := t.rec.Proven && !(b.isDisconnected(t) && t.hasServingSibling())
-	canServe := t.rec.State == taskRunning && !t.stopping() && (t.rec.Ready || isJoining)
+	canServe := t.rec.State == taskRunning && !t.stopping() && (t.rec.Ready || b.mayJoin(t))
 	if balancer == nil || !(canServe || t.rec.IsUnconfirmedEndpoint()) || !getsTraffic(t) {
 		return nil
 	}

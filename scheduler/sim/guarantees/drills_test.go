@@ -35,7 +35,7 @@ func with(variation string, settings ...string) (all []string) {
 }
 
 func TestDrills(t *testing.T) {
-	for _, d := range slices.Concat(deadlineDrills, stepDrills, rollbackDrills) {
+	for _, d := range slices.Concat(deadlineDrills, stepDrills, rollbackDrills, restartDrills) {
 		for _, name := range d.settings {
 			t.Run(d.name+"/"+name, func(t *testing.T) {
 				t.Parallel()
