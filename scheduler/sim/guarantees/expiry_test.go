@@ -51,7 +51,7 @@ func passMonth(w *world) {
 	isAway := func(a *agent) bool { return (a.isLost || a.isDrained) && w.neverReplaces() }
 	isToBlame := func(t *task) bool {
 		isExcused := w.rollout == nil && w.isUntouchedBySpec(t.Instance)
-		isSkipped := w.rollout.GetSkipped()[t.Instance]
+		isSkipped := w.latest().isRollingBack() && w.rollout.GetSkipped()[t.Instance] // as it must be by now
 		return t.Deploy == w.job.Deploy && t.failsCheck() && !isExcused && !isSkipped
 	}
 	holdsUpStep := func(t *task) bool { return t.isCutOff() && w.rollout != nil && w.isInStep(t.Instance) }

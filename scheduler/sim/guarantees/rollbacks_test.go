@@ -40,6 +40,16 @@ func (w *world) mayHaveSkipped(d *deploy) bool {
 	return d.mayHaveSkipped || w.since(d.progressAt) >= w.deadline
 }
 
+// hasMissedReturn reports whether a return has waited a whole deadline for a task that fails its check.
+func (w *world) hasMissedReturn(t *task) bool {
+	d := w.latest()
+	isReturning := d.was == rollingBack && t.version == w.target() && t.version != w.instances[t.Instance].lastServed
+	if !isReturning || t.process == nil || t.process.passesCheck() {
+		return false
+	}
+	return min(w.since(d.progressAt), w.since(t.process.launchedAt)) >= w.deadline
+}
+
 func (w *world) checkRolledBack(d *deploy) {
 	if w.instancesWith(func(t *task) bool { return t.isAvailable() && t.version != w.target() }) > 0 {
 		w.fail(violation{5, "a rollback ends while another version serves"})

@@ -154,9 +154,7 @@ func (w *world) checkCause(t *task) {
 	isRedeployed := w.rollout != nil && !w.latest().isInPlace() && t.Deploy != w.job.Deploy
 	isOutdated := t.version != w.target() && (w.rollout != nil || w.phase.isBlueGreen || !t.wasServing)
 	isOldSet := w.phase.isBlueGreen && t.Deploy != w.job.Deploy && !t.wasServing
-	failsToReturn := t.version != w.instances[t.Instance].lastServed && t.process != nil && !t.process.passesCheck()
-	isSkipped := failsToReturn && w.latest().was == rollingBack && w.mayHaveSkipped(w.latest())
-	if !isReplaced && !isRedeployed && !isOutdated && !isOldSet && !isSkipped && !w.isCrashing(t) {
+	if !isReplaced && !isRedeployed && !isOutdated && !isOldSet && !w.hasMissedReturn(t) && !w.isCrashing(t) {
 		w.fail(violation{2, "a task is stopped without a cause"})
 	}
 }
