@@ -86,7 +86,7 @@ func (e *Engine) awaitRuns(ctx context.Context, result core.Result) *View {
 		return e.View()
 	}
 	v, _ := e.Await(ctx, func(v *View) bool {
-		_, exists := v.records.Get(result.Awaited)
+		exists := v.records.Contains(result.Awaited)
 		return !exists && !v.Job(result.Job).IsCancelling(result.Cancelling)
 	})
 	return v

@@ -7,8 +7,7 @@ func (v *View) Shared(r *record.Run) *record.SharedParameters {
 	if r.GetShared() == "" {
 		return nil
 	}
-	m, _ := v.records.Get(r.SharedKey())
-	shared, _ := m.(*record.SharedParameters)
+	shared, _ := v.records.Get(r.SharedKey()).(*record.SharedParameters)
 	return shared
 }
 

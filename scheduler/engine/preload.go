@@ -64,16 +64,23 @@ func (p *preload) load(v *View, tracer core.Tracer) (*core.Core, error) {
 // withoutTasksOf yields all records, except the tasks of some jobs, which it skips without reading them.
 func (v *View) withoutTasksOf(skips func(job string) bool) iter.Seq2[string, record.Message] {
 	return func(yield func(string, record.Message) bool) {
-		more := true
-		v.records.Scan(func(key string, m record.Message) bool { more = yield(key, m); return more })
-		for from := new(record.Task); more; {
-			more = false
-			v.byJob.Ascend(taskItem{from}, func(t taskItem) bool {
-				if more = skips(t.task.Job); more {
-					from = &record.Task{Job: t.task.Job + "\x00"}
+		for key, m := range v.records.All() {
+			if !yield(key, m) {
+				return
+			}
+		}
+		for from := new(record.Task); from != nil; {
+			var afterSkipped *record.Task
+			for t := range v.byJob.Ascend(from) {
+				if skips(t.Job) {
+					afterSkipped = &record.Task{Job: t.Job + "\x00"}
+					break
 				}
-				return !more && yield(record.TaskKey(t.task.Id), t.task)
-			})
+				if !yield(record.TaskKey(t.Id), t) {
+					return
+				}
+			}
+			from = afterSkipped
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -29,48 +29,38 @@ type View struct {
 	reloads uint64
 
 	records *btree.Map[string, record.Message] // by key, without tasks
-	tasks   *btree.Map[string, taskItem]       // by id
-	byJob   *btree.BTreeG[taskItem]            // by job and id
-	byAgent *btree.BTreeG[agentTask]           // by agent and id
+	tasks   *btree.Map[string, *record.Task]   // by id
+	byJob   *btree.Table[*record.Task]         // by job and id
+	byAgent *btree.Table[agentTask]            // by agent and id
 	memos   *btree.Map[string, *atomic.Value]  // by job
 	absent  service.AbsentAgents               // as in the cluster's record
 
-	// Consecutive writes are mostly of neighboring tasks.
-	jobHint     btree.PathHint // of byJob
-	invalidated string         // a job whose memo is new since the last clone
+	invalidated string // a job whose memo is new since the last clone
 
 	// Observed holds the leader's observations of the cluster: agents, offers and pending reasons. Never nil.
 	Observed *core.Observed
 }
 
-// taskItem hides a task's methods from the trees. They would use its Copy method, and so copy every task
-// of a node that they copy.
-type taskItem struct{ task *record.Task }
-
 // agentTask records which agent has a task. It does not point to the task, so it stays the same while the
 // task changes.
 type agentTask struct{ agent, task string }
 
-// scatteredDegree is for trees whose changes are scattered: each one copies a few nodes, so these should be small.
-const scatteredDegree = 12
-
 func newView() *View {
 	return &View{
-		records: new(btree.Map[string, record.Message]),
-		tasks:   btree.NewMap[string, taskItem](scatteredDegree),
-		// Changed only before it is published.
-		byJob:    btree.NewBTreeGOptions(lessByJob, btree.Options{NoLocks: true, Degree: scatteredDegree}),
-		byAgent:  btree.NewBTreeGOptions(lessByAgent, btree.Options{NoLocks: true, Degree: scatteredDegree}),
-		memos:    btree.NewMap[string, *atomic.Value](scatteredDegree),
+		records:  btree.NewMap[string, record.Message](),
+		tasks:    btree.NewMap[string, *record.Task](),
+		byJob:    btree.NewTableOptions(btree.TableOptions[*record.Task]{Less: lessByJob}),
+		byAgent:  btree.NewTableOptions(btree.TableOptions[agentTask]{Less: lessByAgent}),
+		memos:    btree.NewMap[string, *atomic.Value](),
 		Observed: new(core.Observed),
 	}
 }
 
-func lessByJob(a, b taskItem) bool {
-	if a.task.Job != b.task.Job {
-		return a.task.Job < b.task.Job
+func lessByJob(a, b *record.Task) bool {
+	if a.Job != b.Job {
+		return a.Job < b.Job
 	}
-	return a.task.Id < b.task.Id
+	return a.Id < b.Id
 }
 
 func lessByAgent(a, b agentTask) bool {
@@ -91,15 +81,15 @@ func (v *View) put(key string, m record.Message) {
 	case m == nil:
 		if old, ok := v.tasks.Delete(id); ok {
 			v.byJob.Delete(old)
-			v.reindexAgent(id, old.task.Agent, "")
-			v.invalidateMemo(old.task.Job)
+			v.reindexAgent(id, old.Agent, "")
+			v.invalidateMemo(old.Job)
 		}
 	default:
-		t := taskItem{m.(*record.Task)}
-		old, _ := v.tasks.Set(t.task.Id, t) // use the record's string, so that the key's can be freed
-		v.byJob.SetHint(t, &v.jobHint)
-		v.reindexAgent(t.task.Id, old.task.GetAgent(), t.task.Agent)
-		v.invalidateMemo(t.task.Job)
+		t := m.(*record.Task)
+		old, _ := v.tasks.Set(t.Id, t) // use the record's string, so that the key's can be freed
+		v.byJob.Set(t)
+		v.reindexAgent(t.Id, old.GetAgent(), t.Agent)
+		v.invalidateMemo(t.Job)
 	}
 	if job, ok := strings.CutPrefix(key, record.PrefixJob); ok && m == nil {
 		v.memos.Delete(job)
@@ -136,7 +126,7 @@ func (v *View) invalidateMemo(job string) {
 		return
 	}
 	v.invalidated = job
-	if _, ok := v.memos.Get(job); ok {
+	if v.memos.Contains(job) {
 		v.memos.Set(job, new(atomic.Value))
 	}
 }
@@ -145,58 +135,51 @@ func (v *View) invalidateMemo(job string) {
 // quarantine and its runs without a task, such as workflow runs, until one of them changes. It is nil if there is no
 // such job.
 func (v *View) Memo(job string) *atomic.Value {
-	memo, _ := v.memos.Get(job)
-	return memo
+	return v.memos.Get(job)
 }
 
 // clone returns a copy that can be changed without affecting v.
 func (v *View) clone() *View {
 	c := *v
 	c.invalidated = ""
-	c.records, c.tasks, c.memos = v.records.IsoCopy(), v.tasks.IsoCopy(), v.memos.IsoCopy()
-	c.byJob, c.byAgent = v.byJob.IsoCopy(), v.byAgent.IsoCopy()
+	c.records, c.tasks, c.memos = v.records.Clone(), v.tasks.Clone(), v.memos.Clone()
+	c.byJob, c.byAgent = v.byJob.Clone(), v.byAgent.Clone()
 	return &c
 }
 
 // Cluster returns the record of the whole cluster, or nil before the first election.
 func (v *View) Cluster() *record.Cluster {
-	m, _ := v.records.Get(record.KeyCluster)
-	c, _ := m.(*record.Cluster)
+	c, _ := v.records.Get(record.KeyCluster).(*record.Cluster)
 	return c
 }
 
 // Leader returns the most recent leader, or nil before the first election.
 func (v *View) Leader() *record.Leader {
-	m, _ := v.records.Get(record.KeyLeader)
-	l, _ := m.(*record.Leader)
+	l, _ := v.records.Get(record.KeyLeader).(*record.Leader)
 	return l
 }
 
 // Job returns a job, or nil if there is none with that key.
 func (v *View) Job(key string) *record.Job {
-	m, _ := v.records.Get(record.JobKey(key))
-	j, _ := m.(*record.Job)
+	j, _ := v.records.Get(record.JobKey(key)).(*record.Job)
 	return j
 }
 
 // Deploy returns a deploy of a job, or nil if it is unknown or no longer kept.
 func (v *View) Deploy(job string, number uint32) *record.Deploy {
-	m, _ := v.records.Get(record.DeployKey(job, number))
-	d, _ := m.(*record.Deploy)
+	d, _ := v.records.Get(record.DeployKey(job, number)).(*record.Deploy)
 	return d
 }
 
 // Rollout returns the progress of a job's current deploy, or nil if there is none.
 func (v *View) Rollout(job string) *record.Rollout {
-	m, _ := v.records.Get(record.RolloutKey(job))
-	r, _ := m.(*record.Rollout)
+	r, _ := v.records.Get(record.RolloutKey(job)).(*record.Rollout)
 	return r
 }
 
 // Upstreams returns the instances registered with the load balancer of a job, or nil if there are none.
 func (v *View) Upstreams(job string) *record.Upstreams {
-	m, _ := v.records.Get(record.UpstreamsKey(job))
-	u, _ := m.(*record.Upstreams)
+	u, _ := v.records.Get(record.UpstreamsKey(job)).(*record.Upstreams)
 	return u
 }
 
@@ -208,15 +191,13 @@ func (v *View) Rollouts(yield func(*record.Rollout) bool) {
 // StoredReply returns the reply to the request with a (scoped) idempotency key, or nil if there was no such
 // request or its reply is no longer kept.
 func (v *View) StoredReply(key string) *record.IdempotentReply {
-	m, _ := v.records.Get(record.IdempotencyKey(key))
-	r, _ := m.(*record.IdempotentReply)
+	r, _ := v.records.Get(record.IdempotencyKey(key)).(*record.IdempotentReply)
 	return r
 }
 
 // Token returns a token, or nil if there is none.
 func (v *View) Token(id string) *record.Token {
-	m, _ := v.records.Get(record.TokenKey(id))
-	t, _ := m.(*record.Token)
+	t, _ := v.records.Get(record.TokenKey(id)).(*record.Token)
 	return t
 }
 
@@ -227,8 +208,7 @@ func (v *View) Tokens(from string, yield func(*record.Token) bool) {
 
 // Group returns a deploy group, or nil if it is unknown or no longer kept.
 func (v *View) Group(id string) *record.Group {
-	m, _ := v.records.Get(record.GroupKey(id))
-	g, _ := m.(*record.Group)
+	g, _ := v.records.Get(record.GroupKey(id)).(*record.Group)
 	return g
 }
 
@@ -239,15 +219,13 @@ func (v *View) Groups(yield func(*record.Group) bool) {
 
 // Agent returns an agent that has joined, or nil if it is unknown or lost.
 func (v *View) Agent(id string) *record.Agent {
-	m, _ := v.records.Get(record.AgentKey(id))
-	a, _ := m.(*record.Agent)
+	a, _ := v.records.Get(record.AgentKey(id)).(*record.Agent)
 	return a
 }
 
 // Hold returns the hold that keeps new tasks off a machine, or nil if there is none.
 func (v *View) Hold(host string) *record.Hold {
-	m, _ := v.records.Get(record.HoldKey(host))
-	h, _ := m.(*record.Hold)
+	h, _ := v.records.Get(record.HoldKey(host)).(*record.Hold)
 	return h
 }
 
@@ -258,8 +236,7 @@ func (v *View) Holds(yield func(*record.Hold) bool) {
 
 // AreaHold returns the hold of an area, given as attribute=value, or nil if there is none.
 func (v *View) AreaHold(area string) *record.AreaHold {
-	m, _ := v.records.Get(record.AreaHoldKey(area))
-	h, _ := m.(*record.AreaHold)
+	h, _ := v.records.Get(record.AreaHoldKey(area)).(*record.AreaHold)
 	return h
 }
 
@@ -273,8 +250,7 @@ func (v *View) Quotas(yield func(*record.Quota) bool) {
 
 // Coverage returns which intervals of a job are complete, nil if nothing is known.
 func (v *View) Coverage(job string) *record.Coverage {
-	m, _ := v.records.Get(record.CoverageKey(job))
-	c, _ := m.(*record.Coverage)
+	c, _ := v.records.Get(record.CoverageKey(job)).(*record.Coverage)
 	return c
 }
 
@@ -283,8 +259,7 @@ func (v *View) Pools(yield func(*record.Pool) bool) { ascendKind(v.records, reco
 
 // Secret returns a stored secret without its values, given as team/name or team/stage/name, or nil if there is none.
 func (v *View) Secret(name string) *record.Secret {
-	m, _ := v.records.Get(record.SecretKey(name))
-	s, _ := m.(*record.Secret)
+	s, _ := v.records.Get(record.SecretKey(name)).(*record.Secret)
 	return s
 }
 
@@ -295,14 +270,13 @@ func (v *View) Secrets(yield func(*record.Secret) bool) {
 
 // Sealed returns the encrypted value with a key in the journal, or nil if there is none.
 func (v *View) Sealed(key string) *record.Sealed {
-	m, _ := v.records.Get(key)
-	s, _ := m.(*record.Sealed)
+	s, _ := v.records.Get(key).(*record.Sealed)
 	return s
 }
 
 // AllSealed yields all encrypted values, with their keys in the journal.
 func (v *View) AllSealed(yield func(string, *record.Sealed) bool) {
-	v.records.Ascend(record.PrefixSealed, func(key string, m record.Message) bool {
+	v.records.Ascend(record.PrefixSealed)(func(key string, m record.Message) bool {
 		s, ok := m.(*record.Sealed)
 		return ok && yield(key, s)
 	})
@@ -310,15 +284,13 @@ func (v *View) AllSealed(yield func(string, *record.Sealed) bool) {
 
 // Pool returns the pool named team/name, or nil.
 func (v *View) Pool(name string) *record.Pool {
-	m, _ := v.records.Get(record.PoolKey(name))
-	p, _ := m.(*record.Pool)
+	p, _ := v.records.Get(record.PoolKey(name)).(*record.Pool)
 	return p
 }
 
 // Repository returns how far a Git repository is deployed, or nil if it never was.
 func (v *View) Repository(name string) *record.Repository {
-	m, _ := v.records.Get(record.RepositoryKey(name))
-	r, _ := m.(*record.Repository)
+	r, _ := v.records.Get(record.RepositoryKey(name)).(*record.Repository)
 	return r
 }
 
@@ -329,15 +301,13 @@ func (v *View) Agents(yield func(*record.Agent) bool) {
 
 // Run returns a run, or nil if it is unknown or no longer kept.
 func (v *View) Run(job, id string) *record.Run {
-	m, _ := v.records.Get(record.RunKey(job, id))
-	r, _ := m.(*record.Run)
+	r, _ := v.records.Get(record.RunKey(job, id)).(*record.Run)
 	return v.Resolve(r)
 }
 
 // Task returns a task, or nil if it is unknown or no longer kept.
 func (v *View) Task(id string) *record.Task {
-	t, _ := v.tasks.Get(id)
-	return t.task
+	return v.tasks.Get(id)
 }
 
 // NumTasks returns the number of tasks: live ones, and ended ones that are still kept.
@@ -368,14 +338,14 @@ func (v *View) RunsDescending(job, from string, yield func(*record.Run) bool) {
 	if from == "" {
 		pivot = prefix + "\xff"
 	}
-	v.records.Descend(pivot, func(key string, m record.Message) bool {
+	v.records.Descend(pivot)(func(key string, m record.Message) bool {
 		return strings.HasPrefix(key, prefix) && yield(m.(*record.Run))
 	})
 }
 
 // AllRuns yields the runs of all jobs, grouped by job, newest first.
 func (v *View) AllRuns(yield func(*record.Run) bool) {
-	v.records.Descend(record.PrefixRun+"\xff", func(_ string, m record.Message) bool {
+	v.records.Descend(record.PrefixRun + "\xff")(func(_ string, m record.Message) bool {
 		r, ok := m.(*record.Run)
 		return ok && yield(r)
 	})
@@ -383,20 +353,20 @@ func (v *View) AllRuns(yield func(*record.Run) bool) {
 
 // Tasks yields the tasks of all jobs with ids from the given one on, by id.
 func (v *View) Tasks(from string, yield func(*record.Task) bool) {
-	v.tasks.Ascend(from, func(_ string, t taskItem) bool { return yield(t.task) })
+	v.tasks.Ascend(from)(func(_ string, t *record.Task) bool { return yield(t) })
 }
 
 // JobTasks yields a job's tasks with ids from the given one on, by id: live ones, and ended ones that are
 // still kept.
 func (v *View) JobTasks(job, from string, yield func(*record.Task) bool) {
-	first := taskItem{&record.Task{Job: job, Id: from}}
-	v.byJob.Ascend(first, func(t taskItem) bool { return t.task.Job == job && yield(t.task) })
+	first := &record.Task{Job: job, Id: from}
+	v.byJob.Ascend(first)(func(t *record.Task) bool { return t.Job == job && yield(t) })
 }
 
 // AgentTasks yields the tasks on an agent with ids from the given one on, by id: live ones, and ended
 // ones that are still kept.
 func (v *View) AgentTasks(agent, from string, yield func(*record.Task) bool) {
-	v.byAgent.Ascend(agentTask{agent, from}, func(p agentTask) bool {
+	v.byAgent.Ascend(agentTask{agent, from})(func(p agentTask) bool {
 		return p.agent == agent && yield(v.Task(p.task))
 	})
 }
@@ -409,7 +379,7 @@ func (v *View) scan(from string) iter.Seq2[string, record.Message] {
 	return func(yield func(string, record.Message) bool) {
 		more := true
 		others := func(first, end string) {
-			v.records.Ascend(max(first, from), func(key string, m record.Message) bool {
+			v.records.Ascend(max(first, from))(func(key string, m record.Message) bool {
 				if key >= end {
 					return false
 				}
@@ -419,11 +389,11 @@ func (v *View) scan(from string) iter.Seq2[string, record.Message] {
 		}
 		others("", record.PrefixTask)
 		if more && from < afterTasks {
-			v.tasks.Ascend(strings.TrimPrefix(max(from, record.PrefixTask), record.PrefixTask),
-				func(id string, t taskItem) bool {
-					more = yield(record.TaskKey(id), t.task)
-					return more
-				})
+			firstID := strings.TrimPrefix(max(from, record.PrefixTask), record.PrefixTask)
+			v.tasks.Ascend(firstID)(func(id string, t *record.Task) bool {
+				more = yield(record.TaskKey(id), t)
+				return more
+			})
 		}
 		if more {
 			others(afterTasks, "\xff")
@@ -464,7 +434,7 @@ func (v *View) Records(from string) iter.Seq2[string, []byte] {
 }
 
 func ascend[T record.Message](tree *btree.Map[string, record.Message], prefix, pivot string, yield func(T) bool) {
-	tree.Ascend(pivot, func(key string, m record.Message) bool {
+	tree.Ascend(pivot)(func(key string, m record.Message) bool {
 		return strings.HasPrefix(key, prefix) && yield(m.(T))
 	})
 }
@@ -472,7 +442,7 @@ func ascend[T record.Message](tree *btree.Map[string, record.Message], prefix, p
 // ascendKind yields all records of one type, from a key on. It stops at the first record of another type,
 // because comparing each key would take longer than everything else.
 func ascendKind[T record.Message](tree *btree.Map[string, record.Message], from string, yield func(T) bool) {
-	tree.Ascend(from, func(_ string, m record.Message) bool {
+	tree.Ascend(from)(func(_ string, m record.Message) bool {
 		r, ok := m.(T)
 		return ok && yield(r)
 	})

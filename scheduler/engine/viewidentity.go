@@ -7,15 +7,13 @@ import (
 
 // SigningKeys returns the public keys of workload identity, or nil if there are none.
 func (v *View) SigningKeys() *record.SigningKeys {
-	m, _ := v.records.Get(record.KeySigningKeys)
-	keys, _ := m.(*record.SigningKeys)
+	keys, _ := v.records.Get(record.KeySigningKeys).(*record.SigningKeys)
 	return keys
 }
 
 // JobGrants returns the roles of a job in the API.
 func (v *View) JobGrants(job string) []*record.JobGrant {
-	m, _ := v.records.Get(record.JobGrantsKey(api.JobKey(job).Team()))
-	all, _ := m.(*record.JobGrants)
+	all, _ := v.records.Get(record.JobGrantsKey(api.JobKey(job).Team())).(*record.JobGrants)
 	return all.Of(job)
 }
 

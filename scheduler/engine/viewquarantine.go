@@ -10,8 +10,7 @@ var jobQuarantinePrefix = core.Owner{Kind: api.QuarantineJob}.Key()
 
 // Quarantine returns the quarantine of a job, deploy group or repository, or nil if there is none.
 func (v *View) Quarantine(kind api.QuarantineKind, name string) *record.Quarantine {
-	m, _ := v.records.Get(core.Owner{Kind: kind, Name: name}.Key())
-	q, _ := m.(*record.Quarantine)
+	q, _ := v.records.Get(core.Owner{Kind: kind, Name: name}.Key()).(*record.Quarantine)
 	return q
 }
 
@@ -22,7 +21,6 @@ func (v *View) Quarantines(yield func(*record.Quarantine) bool) {
 
 // suspect returns the owner that a slow step is working for, or was when its leader died. It is nil otherwise.
 func (v *View) suspect() *record.Quarantine {
-	m, _ := v.records.Get(record.KeySuspect)
-	q, _ := m.(*record.Quarantine)
+	q, _ := v.records.Get(record.KeySuspect).(*record.Quarantine)
 	return q
 }

@@ -4,8 +4,7 @@ import "github.com/perigee-sched/perigee/scheduler/record"
 
 // Webhook returns a webhook, or nil if there is none.
 func (v *View) Webhook(id string) *record.Webhook {
-	m, _ := v.records.Get(record.WebhookKey(id))
-	w, _ := m.(*record.Webhook)
+	w, _ := v.records.Get(record.WebhookKey(id)).(*record.Webhook)
 	return w
 }
 
@@ -16,22 +15,19 @@ func (v *View) Webhooks(from string, yield func(*record.Webhook) bool) {
 
 // WebhookCursor returns the saved position of a webhook, or nil if there is none yet.
 func (v *View) WebhookCursor(id string) *record.WebhookCursor {
-	m, _ := v.records.Get(record.WebhookCursorKey(id))
-	c, _ := m.(*record.WebhookCursor)
+	c, _ := v.records.Get(record.WebhookCursorKey(id)).(*record.WebhookCursor)
 	return c
 }
 
 // WebhookTail returns the saved position of all webhooks that keep up, or nil if there is none yet.
 func (v *View) WebhookTail() *record.WebhookTail {
-	m, _ := v.records.Get(record.KeyWebhookTail)
-	t, _ := m.(*record.WebhookTail)
+	t, _ := v.records.Get(record.KeyWebhookTail).(*record.WebhookTail)
 	return t
 }
 
 // Firehose returns the saved position of the firehose, or nil if there is none yet.
 func (v *View) Firehose() *record.WebhookCursor {
-	m, _ := v.records.Get(record.KeyFirehose)
-	c, _ := m.(*record.WebhookCursor)
+	c, _ := v.records.Get(record.KeyFirehose).(*record.WebhookCursor)
 	return c
 }
 

@@ -8,13 +8,12 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	tableast "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/renderer/html"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	tableast "github.com/yuin/goldmark/v2/extension/ast"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 // page is a rendered page.
@@ -38,9 +37,7 @@ type link struct{ Text, URL string }
 
 // render converts a page, which must begin with its title.
 func render(name string, source []byte, links *linker) (*page, error) {
-	// The only HTML in the pages is anchors, comments and line breaks.
-	markdown := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithRendererOptions(html.WithUnsafe()))
-	document := markdown.Parser().Parse(text.NewReader(source))
+	document := parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
 	p, anchors := &page{Path: htmlPath(name)}, map[string]int{}
 	for block := document.FirstChild(); block != nil; block = block.NextSibling() {
 		if h, ok := block.(*ast.Heading); ok {
@@ -56,7 +53,9 @@ func render(name string, source []byte, links *linker) (*page, error) {
 		return nil, fmt.Errorf("%s has no title", name)
 	}
 	var body bytes.Buffer
-	err := markdown.Renderer().Render(&body, source, document)
+	// The only HTML in the pages is anchors, comments and line breaks.
+	renderer := html.New(html.WithUnsafe(), html.WithExtensions(extension.NewTableHTMLRenderer()))
+	err := renderer.Render(&body, source, document)
 	p.Body = template.HTML(body.String())
 	return p, err
 }
@@ -79,7 +78,7 @@ func (p *page) beginSection(h *ast.Heading, heading string, anchors map[string]i
 	if anchors[anchor]++; anchors[anchor] > 1 {
 		anchor = fmt.Sprintf("%s-%d", anchor, anchors[anchor]-1)
 	}
-	h.SetAttributeString("id", []byte(anchor))
+	setAttribute(h, "id", anchor)
 	p.Sections = append(p.Sections, section{URL: p.Path + "#" + anchor, Heading: heading, Level: h.Level})
 	p.Sections[len(p.Sections)-1].Page = p.Sections[0].Heading
 }
@@ -88,16 +87,20 @@ func (p *page) beginSection(h *ast.Heading, heading string, anchors map[string]i
 func convertLinks(name string, block ast.Node, source []byte, links *linker) (internal []link) {
 	visit(block, func(n ast.Node) {
 		l, ok := n.(*ast.Link)
-		if !ok || bytes.Contains(l.Destination, []byte("://")) {
+		if !ok {
 			return
 		}
-		file, _, _ := strings.Cut(string(l.Destination), "#")
-		fragment := string(l.Destination[len(file):])
-		l.Destination = []byte(links.resolve(name, file) + fragment)
+		destination := l.Destination.Value(source)
+		if strings.Contains(destination, "://") {
+			return
+		}
+		file, _, _ := strings.Cut(destination, "#")
+		url := links.resolve(name, file) + destination[len(file):]
+		l.Destination = text.NewSingleLineValue(url, text.IdentityDecoder)
 		if strings.HasPrefix(path.Join(path.Dir(name), file), "../") {
 			return
 		}
-		internal = append(internal, link{plainText(l, source), string(l.Destination)})
+		internal = append(internal, link{plainText(l, source), url})
 	})
 	return internal
 }
@@ -107,28 +110,37 @@ func labelCells(table ast.Node, source []byte) {
 	if table.Kind() != tableast.KindTable {
 		return
 	}
-	for row := table.FirstChild().NextSibling(); row != nil; row = row.NextSibling() {
+	visit(table, func(row ast.Node) {
+		if row.Kind() != tableast.KindTableRow {
+			return
+		}
 		heading := table.FirstChild().FirstChild()
 		for cell := row.FirstChild(); cell != nil; cell, heading = cell.NextSibling(), heading.NextSibling() {
-			cell.SetAttributeString("data-name", []byte(strings.TrimSpace(plainText(heading, source))))
+			setAttribute(cell, "data-name", strings.TrimSpace(plainText(heading, source)))
 		}
-	}
+	})
+}
+
+func setAttribute(n ast.Node, name, value string) {
+	n.SetAttribute(name, text.NewMultiLineValue(value, text.IdentityDecoder))
 }
 
 // plainText returns the text of a node without its markup.
 func plainText(root ast.Node, source []byte) string {
 	var b strings.Builder
 	visit(root, func(n ast.Node) {
-		if n.Type() == ast.TypeBlock {
+		if _, isBlock := n.(ast.BlockNode); isBlock {
 			b.WriteByte(' ')
 		}
 		switch n := n.(type) {
-		case *ast.FencedCodeBlock:
-			b.Write(n.Lines().Value(source))
+		case *ast.CodeBlock:
+			b.Write(n.Value.Bytes(source))
+		case *ast.CodeSpan:
+			b.WriteString(n.Value.Value(source))
 		case *ast.RawHTML: // a line break or an anchor
 			b.WriteByte(' ')
 		case *ast.Text:
-			b.Write(util.UnescapePunctuations(n.Value(source)))
+			b.WriteString(n.Value.Value(source))
 			if n.SoftLineBreak() {
 				b.WriteByte(' ')
 			}

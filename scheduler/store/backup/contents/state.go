@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -64,8 +64,7 @@ func (s *State) Len() int { return s.records.Len() }
 
 // Get returns an encoded record, or nil if there is none.
 func (s *State) Get(key string) []byte {
-	value, _ := s.records.Get(key)
-	return value
+	return s.records.Get(key)
 }
 
 // Put replaces a record. The state retains value.
@@ -77,13 +76,13 @@ func (s *State) Delete(key string) { s.records.Delete(key) }
 // Clone returns an independent copy.
 func (s *State) Clone() *State {
 	c := &State{Index: s.Index, Epoch: s.Epoch}
-	c.records = *s.records.Copy()
+	c.records = *s.records.Clone()
 	return c
 }
 
 // Cluster returns the record of the cluster, or nil if it is missing or cannot be decoded.
 func (s *State) Cluster() *record.Cluster {
-	value, ok := s.records.Get(record.KeyCluster)
+	value, ok := s.records.Lookup(record.KeyCluster)
 	c := new(record.Cluster)
 	if !ok || proto.Unmarshal(value, c) != nil {
 		return nil
@@ -94,7 +93,7 @@ func (s *State) Cluster() *record.Cluster {
 // Records yields the records whose keys start with prefix, in ascending order.
 func (s *State) Records(prefix string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		s.records.Ascend(prefix, func(key string, value []byte) bool {
+		s.records.Ascend(prefix)(func(key string, value []byte) bool {
 			return strings.HasPrefix(key, prefix) && yield(key, value)
 		})
 	}
@@ -111,11 +110,7 @@ func (s *State) Decoded() iter.Seq2[string, record.Message] {
 	}
 }
 
-func (s *State) keys() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		s.records.Scan(func(key string, _ []byte) bool { return yield(key) })
-	}
-}
+func (s *State) keys() iter.Seq[string] { return s.records.Keys() }
 
 // Record implements journal.Applier. If the replay starts over, it drops all earlier records.
 func (s *State) Record(key string, value []byte) error {
