@@ -12,16 +12,16 @@ import (
 func TestRetry(t *testing.T) {
 	t.Parallel()
 	for facts, want := range map[retryFacts]retryRule{
-		{sync: api.SyncSynced}:                                                     never,
-		{sync: api.SyncFailed}:                                                     withAnyCommit,
-		{sync: api.SyncFailed, isOverruled: true}:                                  never,
-		{sync: api.SyncFailed, isForgotten: true}:                                  withItsFile,
+		{sync: api.SyncSynced}:                    never,
+		{sync: api.SyncFailed}:                    withAnyCommit,
+		{sync: api.SyncFailed, isOverruled: true}: never,
+		{sync: api.SyncFailed, isForgotten: true}: withItsFile,
 		{sync: api.SyncFailed, state: record.DeployState_DEPLOY_STATE_IN_PROGRESS}: never,
-		{sync: api.SyncModified}:                                                   never,
-		{sync: api.SyncModified, isHeldBack: true}:                                 withItsFile,
-		{sync: api.SyncSynced, isHeldBack: true}:                                   never,
-		{sync: api.SyncDeploying, inActiveGroup: true}:                             withItsGroup,
-		{sync: api.SyncDeploying, inActiveGroup: true, isOverruled: true}:          never,
+		{sync: api.SyncModified}:                                          never,
+		{sync: api.SyncModified, isHeldBack: true}:                        withItsFile,
+		{sync: api.SyncSynced, isHeldBack: true}:                          never,
+		{sync: api.SyncDeploying, inActiveGroup: true}:                    withItsGroup,
+		{sync: api.SyncDeploying, inActiveGroup: true, isOverruled: true}: never,
 	} {
 		require.Equal(t, want, facts.decide(), "%+v", facts)
 	}
