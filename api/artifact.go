@@ -79,8 +79,7 @@ func (p *problems) checkURI(at, uri string) bool {
 	before := len(*p)
 	u, err := url.Parse(uri)
 	if err != nil {
-		var inner *url.Error // url.Error repeats the URI
-		if errors.As(err, &inner) {
+		if inner, ok := errors.AsType[*url.Error](err); ok { // url.Error repeats the URI
 			err = inner.Err
 		}
 		p.add(at, uri, "is not a URI: %v", err)

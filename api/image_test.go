@@ -53,8 +53,7 @@ func TestImage_InvalidFields(t *testing.T) {
 }
 
 func errorText(err error) string {
-	var p *api.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*api.Problem](err); ok {
 		return p.Error()
 	}
 	return err.Error()

@@ -325,8 +325,7 @@ func (p *problems) checkWebhookURL(text string) {
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		var urlErr *url.Error
-		if errors.As(err, &urlErr) {
+		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err
 		}
 		p.add("url", text, "is not a URL (%v): %s", err, hint)

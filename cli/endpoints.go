@@ -164,8 +164,7 @@ func showEndpoints(ctx context.Context, a *app, selection discovery.Selection, f
 
 // describeStreamError describes in a few words why the stream failed.
 func describeStreamError(err error) string {
-	var p *api.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*api.Problem](err); ok {
 		return p.Error()
 	}
 	return "no scheduler is reachable: " + unreachableReason(err)

@@ -268,8 +268,7 @@ func certificateAdvice(err error) string {
 
 // unreachableReason describes in a few words why a request did not get through.
 func unreachableReason(err error) string {
-	var request *url.Error
-	if errors.As(err, &request) {
+	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err
 	}
 	switch {

@@ -67,8 +67,7 @@ func runSchedulerCommand(a *app) *cobra.Command {
 
 // explainRemoved adds advice if Mesos permanently rejects the framework.
 func explainRemoved(err error) error {
-	var fatal *mesos.FatalError
-	if errors.As(err, &fatal) {
+	if fatal, ok := errors.AsType[*mesos.FatalError](err); ok {
 		return failuref("mesos rejects this framework: %s\nWhat to do: %s", fatal.Mesos, fatal.Advice)
 	}
 	return err

@@ -83,8 +83,7 @@ func restoreState(a *app, cmd *cobra.Command, c *config.Server, f restoreFlags, 
 		},
 	}
 	plan, err := restore.Run(cmd.Context(), o)
-	var rejected *restore.RejectedError
-	if errors.As(err, &rejected) {
+	if _, ok := errors.AsType[*restore.RejectedError](err); ok {
 		return &exitError{code: codeConflict, err: err}
 	}
 	if err != nil {

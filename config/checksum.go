@@ -152,8 +152,7 @@ func readChecksumFile(ctx context.Context, client *http.Client, rawURL string) (
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
-		var inner *url.Error // repeats the URL
-		if errors.As(err, &inner) {
+		if inner, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL
 			err = inner.Err
 		}
 		return "", err

@@ -33,8 +33,8 @@ func listFields() []documentedField {
 	var all []documentedField
 	var walk func(t reflect.Type, key, parent string)
 	walk = func(t reflect.Type, key, parent string) {
-		for i := range t.NumField() {
-			f := documentedField{StructField: t.Field(i), owner: t, inSpec: key == "json"}
+		for field := range t.Fields() {
+			f := documentedField{StructField: field, owner: t, inSpec: key == "json"}
 			name, options, _ := strings.Cut(f.Tag.Get(key), ",")
 			if name == "" {
 				continue

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding"
 	"encoding/json"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
@@ -44,9 +45,7 @@ func jobFileSchema() ([]byte, error) {
 	own := w.properties(reflect.TypeFor[jobFileFields](), "yaml", "")
 	all := object{}
 	for _, m := range []object{spec, own} {
-		for name, v := range m {
-			all[name] = v
-		}
+		maps.Copy(all, m)
 	}
 	layerWithout := func(description string, names ...string) object {
 		m := object{}
@@ -131,8 +130,7 @@ func (w *schemaWriter) scalars() {
 // properties returns the schemas of a struct's fields.
 func (w *schemaWriter) properties(t reflect.Type, key, path string) object {
 	out := object{}
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get(key), ",")
 		if f.Type == reflect.TypeFor[api.Spec]() { // of a workflow's task
 			addTaskFields(out)
@@ -319,8 +317,8 @@ func (w *schemaWriter) mapping(t reflect.Type, key, path string) object {
 // such as for the health check of a sidecar.
 func homePath(t reflect.Type, path string) string {
 	spec := reflect.TypeFor[api.Spec]()
-	for i := range spec.NumField() {
-		if f := spec.Field(i); f.Type == t || f.Type == reflect.PointerTo(t) {
+	for f := range spec.Fields() {
+		if f.Type == t || f.Type == reflect.PointerTo(t) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			return name
 		}
@@ -340,13 +338,11 @@ func (w *schemaWriter) structure(t reflect.Type, key, path string) object {
 		s["description"] = text
 	}
 	if t == reflect.TypeFor[api.Artifact]() {
-		for name, v := range w.properties(reflect.TypeFor[jobFileArtifactFields](), "yaml", path) {
-			s["properties"].(object)[name] = v
-		}
+		maps.Copy(s["properties"].(object), w.properties(reflect.TypeFor[jobFileArtifactFields](), "yaml", path))
 		s["required"] = []string{"uri"}
 	}
-	for i := range t.NumField() {
-		if f := t.Field(i); f.Tag.Get("alone") != "" {
+	for f := range t.Fields() {
+		if f.Tag.Get("alone") != "" {
 			s = object{"anyOf": []object{s, w.value(f.Type, key, path+".alone")}}
 		}
 	}

@@ -103,8 +103,7 @@ var settings = leafSettings(reflect.TypeFor[Server](), "", nil)
 
 func leafSettings(t reflect.Type, path string, index []int) []setting {
 	var all []setting
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		p, at := strict.Join(path, f.Tag.Get("yaml")), append(index[:len(index):len(index)], f.Index...)
 		if f.Type.Kind() == reflect.Struct {
 			all = append(all, leafSettings(f.Type, p, at)...)

@@ -95,8 +95,7 @@ func (s *session) addSource(abs string, f file) *source {
 	before := s.budget.retained
 	defer func() { src.cost = s.budget.retained - before }()
 	trees, err := s.parse(f)
-	var configErr *Error
-	if errors.As(err, &configErr) {
+	if configErr, ok := errors.AsType[*Error](err); ok {
 		src.err = configErr
 		return src
 	}
@@ -133,8 +132,7 @@ func readError(path string, err error) *Error {
 
 // fileErrorText returns the message of a file error without the path.
 func fileErrorText(err error) string {
-	var inner *fs.PathError
-	if errors.As(err, &inner) {
+	if inner, ok := errors.AsType[*fs.PathError](err); ok {
 		err = inner.Err
 	}
 	return err.Error()

@@ -199,8 +199,7 @@ func (a *agentProcess) query(ctx context.Context, call *agentapi.Call) (*agentap
 }
 
 func fileRejection(err error) *rejection {
-	var e *sandbox.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*sandbox.Error](err); ok {
 		return &rejection{e.Status, e.Message}
 	}
 	return &rejection{http.StatusInternalServerError, err.Error()}

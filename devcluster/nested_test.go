@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -61,9 +62,7 @@ func (h *host) call(call map[string]any) (int, map[string]any) {
 func (h *host) nested(typ, name string, more map[string]any) (int, map[string]any) {
 	h.Helper()
 	about := map[string]any{"container_id": map[string]any{"value": name, "parent": h.id}}
-	for key, value := range more {
-		about[key] = value
-	}
+	maps.Copy(about, more)
 	return h.call(map[string]any{"type": typ, strings.ToLower(typ): about})
 }
 

@@ -3,6 +3,7 @@ package devcluster
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -23,9 +24,7 @@ func TestRecords_TruncationKeepsEarlierWrites(t *testing.T) {
 	} {
 		require.NoError(t, r.write(puts))
 		state := map[string][]byte{}
-		for k, v := range r.values {
-			state[k] = v
-		}
+		maps.Copy(state, r.values)
 		sizes, want = append(sizes, r.size), append(want, state)
 	}
 	require.NoError(t, r.close())

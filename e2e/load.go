@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"sync"
@@ -161,9 +162,7 @@ func (l *Load) Count() map[string]int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	count := map[string]int{}
-	for version, n := range l.versions {
-		count[version] = n
-	}
+	maps.Copy(count, l.versions)
 	return count
 }
 

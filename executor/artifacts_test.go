@@ -37,21 +37,21 @@ func TestArtifacts_Method(t *testing.T) {
 		agentLimited bool
 	}{
 		"default":         {want: copied},
-		"on request":      {copy: ptr(false), isSmall: true, want: mounted},
-		"root on request": {copy: ptr(false), asRoot: true, want: mounted},
+		"on request":      {copy: new(false), isSmall: true, want: mounted},
+		"root on request": {copy: new(false), asRoot: true, want: mounted},
 
 		"roomy disk":           {disk: 21 * api.MiB, want: copied},
 		"tight disk":           {disk: 20 * api.MiB, want: mounted, reason: "more than a quarter of resources.disk"},
-		"tight disk and copy":  {disk: 20 * api.MiB, copy: ptr(true), want: copied},
+		"tight disk and copy":  {disk: 20 * api.MiB, copy: new(true), want: copied},
 		"tight disk and root":  {disk: 20 * api.MiB, asRoot: true, want: copied},
 		"tight disk and small": {disk: 5 * api.MiB, isSmall: true, want: copied},
 		"tight disk and Docker": {
 			disk: 20 * api.MiB, env: map[string]string{"DOCKER_HOST": "unix:///nowhere"}, want: copied,
 		},
 
-		"executor is not root": {copy: ptr(false), option: option{asNobody: true},
+		"executor is not root": {copy: new(false), option: option{asNobody: true},
 			want: copied, reason: "executors that run as root", agentLimited: true},
-		"no cache": {copy: ptr(false), option: withCache("/dev/null/x"), want: copied, agentLimited: true,
+		"no cache": {copy: new(false), option: withCache("/dev/null/x"), want: copied, agentLimited: true,
 			reason: "executor.cache_dir is unusable: make artifact cache: mkdir /dev/null: not a directory"},
 	} {
 		a := large

@@ -54,7 +54,7 @@ func TestFetch_FileIsExecutableUnderItsName(t *testing.T) {
 	d := withArtifact("./hello.pex world; stat -c %a conf/plain",
 		api.Artifact{URI: s.URL + "/builds/hello.pex?build=7", SHA256: digest(script)})
 	d.Spec.Artifacts = append(d.Spec.Artifacts,
-		api.Artifact{URI: s.URL + "/x", SHA256: digest(script), Name: "conf/plain", Executable: ptr(false)})
+		api.Artifact{URI: s.URL + "/x", SHA256: digest(script), Name: "conf/plain", Executable: new(false)})
 	r := start(t, d)
 	require.Equal(t, 0, r.exit())
 	require.Equal(t, "hello world\n644\n", r.file("logs/stdout"))

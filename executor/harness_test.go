@@ -386,8 +386,6 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func ptr[T any](v T) *T { return &v }
-
 func marshal(t testing.TB, v any) []byte {
 	b, err := json.Marshal(v)
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ func TestIsolation_NothingIsIgnoredWithoutRoot(t *testing.T) {
 		"capabilities" + needsRoot:   func(s *api.Spec) { s.Capabilities = []string{"NET_RAW"} },
 		"need Docker":                func(s *api.Spec) { s.Privileged = true },
 		"ulimits.nofile is 2147483647, but this agent's hard limit is": func(s *api.Spec) {
-			s.Ulimits = map[string]api.Ulimit{"nofile": {Soft: ptr(1<<31 - 1)}}
+			s.Ulimits = map[string]api.Ulimit{"nofile": {Soft: new(1<<31 - 1)}}
 		},
 	} {
 		d := definition("touch ran")
@@ -41,7 +41,7 @@ func TestUlimits_ApplyToTheTaskOnly(t *testing.T) {
 	const show = "ulimit -Sn; ulimit -Hn; ulimit -f; ulimit -v; id -u; id -G; pwd; grep SigBlk /proc/self/status"
 	d := withHooks(definition(show), api.Hook{Name: "after", Command: show})
 	d.Spec.User, d.Spec.Ulimits = "nobody", map[string]api.Ulimit{
-		"nofile": {Soft: ptr(8), Hard: ptr(9)}, "fsize": {Soft: ptr(0)}, "as": {Soft: ptr(32 << 20)},
+		"nofile": {Soft: new(8), Hard: new(9)}, "fsize": {Soft: new(0)}, "as": {Soft: new(32 << 20)},
 	}
 	r := start(t, d)
 	r.await("FINISHED")
@@ -62,7 +62,7 @@ func startedAfter(t *testing.T, line string) option {
 func TestUlimits_OthersAreTheAgents(t *testing.T) {
 	t.Parallel()
 	d := definition("ulimit -Sn; ulimit -t; echo $$ >pid; exec sleep 1000")
-	d.Spec.Ulimits = map[string]api.Ulimit{"cpu": {Soft: ptr(100)}}
+	d.Spec.Ulimits = map[string]api.Ulimit{"cpu": {Soft: new(100)}}
 	r := start(t, d, startedAfter(t, "ulimit -Sn 500"))
 	pid := r.pid("pid")
 	r.eventually("the limits", func() bool { return r.file("logs/stdout") == "500\n100\n" })
@@ -74,7 +74,7 @@ func TestUlimits_AllowNoCoreDumpsOfSecrets(t *testing.T) {
 	t.Parallel()
 	k := newSecretServer(t, map[string]string{"TOKEN": "abcdef"})
 	d := withSecrets(definition("grep core /proc/self/limits"), map[string]api.Secret{"TOKEN": {From: "api#token"}})
-	d.Spec.Ulimits = map[string]api.Ulimit{"core": {Soft: ptr(-1)}}
+	d.Spec.Ulimits = map[string]api.Ulimit{"core": {Soft: new(-1)}}
 	r := start(t, d, withSchedulers(k.URL))
 	r.await("FINISHED")
 	require.Regexp(t, `size +1 +1 `, r.file("logs/stdout"))

@@ -26,7 +26,7 @@ func largeArchive(t *testing.T, files map[string]string) (api.Artifact, *fileSer
 	maps.Copy(all, files)
 	archive := tarball(t, all)
 	s := serve(t, content(archive))
-	return api.Artifact{URI: s.URL + "/app.tar.gz", SHA256: digest(archive), Copy: ptr(false)}, s
+	return api.Artifact{URI: s.URL + "/app.tar.gz", SHA256: digest(archive), Copy: new(false)}, s
 }
 
 // asNobodyWith gives a task artifacts, and an ordinary user.
@@ -46,7 +46,7 @@ func (r *run) artifacts() api.ArtifactReport {
 
 // bothMethods runs a test with an overlay and with copies, which must not differ for the task.
 func bothMethods(t *testing.T, test func(t *testing.T, setCopy *bool, want api.ArtifactMethod)) {
-	t.Run("overlay", func(t *testing.T) { t.Parallel(); test(t, ptr(false), api.ArtifactsOverlay) })
+	t.Run("overlay", func(t *testing.T) { t.Parallel(); test(t, new(false), api.ArtifactsOverlay) })
 	t.Run("copy", func(t *testing.T) { t.Parallel(); test(t, nil, api.ArtifactsCopy) })
 }
 
@@ -270,7 +270,7 @@ func TestOverlay_TooManyArtifactsAreCopied(t *testing.T) {
 	t.Parallel()
 	testenv.RequireMounts(t)
 	d, a := asNobodyWith(definition("ls n* | wc -l")), writeArtifact(t, 1)
-	a.Copy = ptr(false)
+	a.Copy = new(false)
 	for i := range 300 {
 		a.Name = fmt.Sprint("n", i)
 		d.Spec.Artifacts = append(d.Spec.Artifacts, a)
@@ -305,7 +305,7 @@ func TestOverlay_OnXFS(t *testing.T) {
 	mustRun(t, "mount", "-o", "loop", image, disk)
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
 	project := 0
-	settings := map[api.ArtifactMethod]*bool{api.ArtifactsOverlay: ptr(false), api.ArtifactsReflink: nil}
+	settings := map[api.ArtifactMethod]*bool{api.ArtifactsOverlay: new(false), api.ArtifactsReflink: nil}
 	for want, setCopy := range settings {
 		a.Copy, project = setCopy, project+1
 		d := asNobodyWith(definition("echo new >> file; cat file; chmod +x padding/0"), a)

@@ -166,7 +166,7 @@ func TestSecrets_AreHiddenInMessages(t *testing.T) {
 	d := withSecrets(definition(command), map[string]api.Secret{
 		"PASSWORD": {From: "db#password"}, "key.pem": {From: "db#key", File: true}})
 	d.Spec.Sidecars = []api.Sidecar{{Name: "key", Command: `sed -n 2p $PERIGEE_SECRETS/key.pem >&2; exit 1`,
-		OnExit: api.ExitLeaves, Retries: ptr(0)}}
+		OnExit: api.ExitLeaves, Retries: new(0)}}
 	d = withHooks(d, api.Hook{Name: "after", Command: `echo "$PERIGEE_MESSAGE"`})
 	r := start(t, d, withSchedulers(k.URL))
 	end := r.await("FAILED")

@@ -14,7 +14,7 @@ import (
 )
 
 func withGrace(d *api.Definition, grace time.Duration) *api.Definition {
-	d.Spec.Stop = &api.Stop{Grace: ptr(api.Duration(grace))}
+	d.Spec.Stop = &api.Stop{Grace: new(api.Duration(grace))}
 	return d
 }
 
@@ -123,7 +123,7 @@ func TestStop_HTTPCallThatHangsDelaysNoLongerThanAllowed(t *testing.T) {
 	d := definition("trap '' TERM; while :; do sleep 0.01; done")
 	d.Spec.Ports = []string{"admin"}
 	d.Ports["admin"] = portOf(t, server.Listener.Addr().String())
-	d.Spec.Stop = &api.Stop{HTTP: &api.HTTPCall{Port: "admin", Path: "/quit"}, Grace: ptr(api.Duration(time.Hour))}
+	d.Spec.Stop = &api.Stop{HTTP: &api.HTTPCall{Port: "admin", Path: "/quit"}, Grace: new(api.Duration(time.Hour))}
 	// The agent kills the executor 400 ms after SHUTDOWN. The task must end before that in any case.
 	r := start(t, d, option{env: []string{"MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD=400ms"}})
 	r.await("RUNNING")

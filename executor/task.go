@@ -248,8 +248,7 @@ func (t *task) errorOutcome(ctx context.Context, err error) outcome {
 		return outcome{state: agent.Killed, message: "stopped before the main process was started"}
 	}
 	o := outcome{state: agent.Failed, message: t.explainEscape(err), machineFault: t.isMachineFault(err)}
-	var abort *abortError
-	if errors.As(cause, &abort) {
+	if abort, ok := errors.AsType[*abortError](cause); ok {
 		o.logs = abort.logs
 	}
 	return o

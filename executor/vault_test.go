@@ -22,7 +22,7 @@ import (
 // withVault returns a scheduler that logs in to Vault as team shop, whose secrets are at secret/data/shop and kv/shop.
 func withVault(t testing.TB, v *vaulttest.Server, ttl, maximum time.Duration) *secretServer {
 	k := newSecretServer(t, nil)
-	k.vault.Store(ptr(asShop(v, ttl, maximum)))
+	k.vault.Store(new(asShop(v, ttl, maximum)))
 	return k
 }
 
@@ -86,7 +86,7 @@ func TestVault_Certificates(t *testing.T) {
 	v.Write("pki/roles/shop", object{"allow_any_name": true, "ttl": "6s", "not_before_duration": "1s"})
 	role, secret := v.Role("shop", time.Minute, time.Hour, "pki/issue")
 	k := newSecretServer(t, nil)
-	k.vault.Store(ptr(loginFunc(func() (*api.VaultAccess, error) { return v.Access(role, secret) })))
+	k.vault.Store(new(loginFunc(func() (*api.VaultAccess, error) { return v.Access(role, secret) })))
 	const from = "vault:pki/issue/shop?common_name=api.shop.example#"
 	d := withSecrets(definition("cp secrets/cert.pem secrets/key.pem .; "+
 		"until ! cmp -s cert.pem secrets/cert.pem; do sleep 0.05; done; cp secrets/cert.pem next.pem; exec sleep 1000"),
@@ -117,7 +117,7 @@ func TestVault_LoginThatSomebodyElseHasUsed(t *testing.T) {
 		}
 		return access, err
 	}
-	k.vault.Store(ptr(loginFunc(used)))
+	k.vault.Store(new(loginFunc(used)))
 	d := func() *api.Definition {
 		return fromVault(definition("true"), "kv/shop/db#password", "kv/shop/db#password")
 	}
@@ -125,7 +125,7 @@ func TestVault_LoginThatSomebodyElseHasUsed(t *testing.T) {
 		"somebody else has used this task's login to Vault")
 
 	// An expired login is no cause for alarm: the task gets a new one.
-	k.vault.Store(ptr(loginFunc(func() (*api.VaultAccess, error) {
+	k.vault.Store(new(loginFunc(func() (*api.VaultAccess, error) {
 		k.vault.Store(&valid)
 		access, err := used()
 		if err == nil {
@@ -194,7 +194,7 @@ func TestVault_TokenRevoked(t *testing.T) {
 	r.eventually("a renewal that fails", func() bool { return contains(r.stderr.String(), "cannot be reached") })
 	v.Restart()
 	v.Write("kv/shop/db", object{"password": "second", "ttl": "2s"})
-	k.vault.Store(ptr(asShop(v, time.Minute, time.Hour)))
+	k.vault.Store(new(asShop(v, time.Minute, time.Hour)))
 	r.await("FINISHED")
 	for _, s := range r.agent.received() {
 		require.Empty(t, s.report.Expires, fmt.Sprint("a file needs no other task: ", s))
@@ -256,7 +256,7 @@ func TestVault_AccountInADatabase(t *testing.T) {
 			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`})
 	role, secret := v.Role("shop", time.Minute, time.Hour, "database/creds")
 	k := newSecretServer(t, nil)
-	k.vault.Store(ptr(loginFunc(func() (*api.VaultAccess, error) { return v.Access(role, secret) })))
+	k.vault.Store(new(loginFunc(func() (*api.VaultAccess, error) { return v.Access(role, secret) })))
 	accounts := func() (names string) {
 		require.NoError(t, db.QueryRowContext(t.Context(), `SELECT coalesce(string_agg(rolname, ' '), '')
 			FROM pg_roles WHERE rolname LIKE 'v-%'`).Scan(&names))
@@ -278,7 +278,7 @@ func TestVault_UnreachableFromAgents(t *testing.T) {
 	t.Parallel()
 	v := vaulttest.Start(t)
 	k, shop := newSecretServer(t, nil), asShop(v, time.Minute, time.Hour)
-	k.vault.Store(ptr(loginFunc(func() (*api.VaultAccess, error) {
+	k.vault.Store(new(loginFunc(func() (*api.VaultAccess, error) {
 		access, err := shop()
 		access.URL = "http://" + testport.Closed(t)
 		return access, err

@@ -187,8 +187,7 @@ func (v *visit) takeNote(w http.ResponseWriter) string {
 
 // problemText returns the message of an API error.
 func problemText(err error) string {
-	var p *api.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*api.Problem](err); ok {
 		return p.Error()
 	}
 	return err.Error()

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -174,9 +175,7 @@ func (c *Client) sendOnce(ctx context.Context, r request) (*http.Response, error
 	if err != nil {
 		return nil, err
 	}
-	for name, values := range r.header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, r.header)
 	req.Header.Set("User-Agent", c.userAgent)
 	if c.actor != "" {
 		req.Header.Set(api.HeaderActor, c.actor)

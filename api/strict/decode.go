@@ -465,15 +465,15 @@ func findNestedField(t reflect.Type, key, name string) string {
 		if t.Kind() != reflect.Struct {
 			return
 		}
-		for i := range t.NumField() {
-			n := tagName(t.Field(i), key)
+		for field := range t.Fields() {
+			n := tagName(field, key)
 			if n == "" {
 				continue
 			}
 			if n == name {
 				found = append(found, Join(path, n))
 			}
-			search(t.Field(i).Type, Join(path, n))
+			search(field.Type, Join(path, n))
 		}
 	}
 	search(t, "")

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -346,15 +347,13 @@ func TestRun_MesosWithCredentialsAndTLS(t *testing.T) {
 		t.Run(c.setting, func(t *testing.T) {
 			t.Parallel()
 			p := newInstallation(t, master)
-			for name, value := range map[string]string{
+			maps.Copy(p.settings, map[string]string{
 				"MESOS_TLS":       "true",
 				"MESOS_CA":        authority.File,
 				"MESOS_PRINCIPAL": "perigee",
 				"MESOS_SECRET":    "secret",
 				c.setting:         c.value,
-			} {
-				p.settings[name] = value
-			}
+			})
 			require.Regexp(t, c.want, p.report())
 		})
 	}

@@ -164,8 +164,7 @@ func poll(ctx context.Context, check func() (done bool, err error)) error {
 
 // statusOf returns the HTTP status of an error response, or 0.
 func statusOf(err error) int {
-	var problem *api.Problem
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*api.Problem](err); ok {
 		return problem.Status
 	}
 	return 0

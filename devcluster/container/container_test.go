@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"os/user"
@@ -390,9 +391,7 @@ func TestAdopt_AnotherProcessHasThePid(t *testing.T) {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", bystander.Process.Pid))
 		require.NoError(t, err)
 		c["start"] = json.Number(strings.Fields(string(stat))[21])
-		for k, v := range change {
-			c[k] = v
-		}
+		maps.Copy(c, change)
 		text, err = json.Marshal(c)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(path, text, 0o600))

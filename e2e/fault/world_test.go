@@ -298,8 +298,7 @@ func (w *world) awaitDeployed(job string, number uint32) {
 
 // problemOf returns the API's problem in an error, or nil.
 func problemOf(err error) *api.Problem {
-	var p *api.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*api.Problem](err); ok {
 		return p
 	}
 	return nil

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -242,9 +243,7 @@ func (o *operators) operate(call string, arguments map[string]any) {
 // agentCall sends an operator's call about an agent.
 func (o *operators) agentCall(call, agent string, more map[string]any) error {
 	about := map[string]any{"agent_id": map[string]any{"value": agent}}
-	for key, value := range more {
-		about[key] = value
-	}
+	maps.Copy(about, more)
 	return o.mesos.Operate(map[string]any{"type": call, strings.ToLower(call): about}, nil)
 }
 

@@ -101,8 +101,7 @@ func IsRetryableStatus(status int) bool {
 
 // StripURL returns a network error without the URL, which may be signed.
 func StripURL(err error) error {
-	var urlErr *url.Error
-	if errors.As(err, &urlErr) {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		return urlErr.Err
 	}
 	return err

@@ -231,8 +231,7 @@ func (f *logFile) unreportedLoss() error {
 }
 
 func stripPath(err error) error {
-	var at *fs.PathError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*fs.PathError](err); ok {
 		return at.Err
 	}
 	return err

@@ -166,8 +166,7 @@ func (f *file) setMetadata(info fs.FileInfo) {
 
 // reason returns the cause of an error about a file, without its path.
 func reason(err error) string {
-	var pathErr *os.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 		err = pathErr.Err
 	}
 	return err.Error()

@@ -50,8 +50,7 @@ func isTransient(resp *http.Response, err error) bool {
 	if err == nil {
 		return resp.StatusCode == http.StatusServiceUnavailable
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Op == "read" || op.Op == "write"
 	}
 	var timeout net.Error // of the TLS handshake

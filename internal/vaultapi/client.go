@@ -164,8 +164,7 @@ func (c *Client) send(ctx context.Context, r request) (*Response, error) {
 	}
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
-		var urlErr *url.Error
-		if errors.As(err, &urlErr) {
+		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err
 		}
 		return nil, &Error{URL: c.URL, Cause: err}

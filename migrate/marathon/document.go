@@ -56,8 +56,7 @@ func parse(name string, data []byte) (Document, error) {
 		text = toStrictJSON(text)
 		doc.root, err = strict.ParseJSON(text)
 	}
-	var syntax *strict.SyntaxError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*strict.SyntaxError](err); ok {
 		err = fmt.Errorf("%s: %s%s", location(name, syntax.At), syntax.Message, syntaxAdvice(syntax, text))
 	}
 	return doc, err

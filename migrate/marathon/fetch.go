@@ -70,8 +70,7 @@ func get(ctx context.Context, server *migrate.Server, address *url.URL) (Documen
 }
 
 func statusOf(err error) int {
-	var status *migrate.StatusError
-	if errors.As(err, &status) {
+	if status, ok := errors.AsType[*migrate.StatusError](err); ok {
 		return status.Code
 	}
 	return 0

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -52,12 +54,7 @@ var transitions = map[record.TaskState][]record.TaskState{
 }
 
 func canTransition(from, to record.TaskState) bool {
-	for _, s := range transitions[from] {
-		if s == to {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(transitions[from], to)
 }
 
 // Short names of the phases.

@@ -61,8 +61,6 @@ func uiJob(n int) string   { return fmt.Sprintf("team%02d/prod/service%04d", n%5
 func uiTask(n int) string  { return fmt.Sprintf("abcd-%06d", n) }
 func uiAgent(n int) string { return fmt.Sprintf("85214b70-4fad-46ec-90fc-ff00efcb5efd-S%d", n) }
 
-func healthy(ok bool) *bool { return &ok }
-
 // fill writes the cluster into a journal. The first service has 500 instances, the others have 20; some
 // fail again and again.
 func (s *uiCluster) fill(storage *memory.Storage, agentURL string) {
@@ -304,7 +302,7 @@ func (s *uiCluster) change(ctx context.Context) {
 			n := rand.IntN(len(s.tasks))
 			sick[n] = !sick[n]
 			u := s.tasks[n]
-			u.Healthy, u.Report = healthy(!sick[n]), &api.Report{Phase: api.PhaseRun, Successes: 1}
+			u.Healthy, u.Report = new(!sick[n]), &api.Report{Phase: api.PhaseRun, Successes: 1}
 			inputs[i] = u
 		}
 		if s.engine.Deliver(ctx, inputs...) != nil {

@@ -68,8 +68,7 @@ func (p *process) write(instances int) *api.Problem {
 	impatient, err := client.New(p.Base(), client.WithPatience(0))
 	require.NoError(p, err)
 	_, err = impatient.ScaleJob(context.Background(), "web/prod/shop", instances, client.WriteOptions{})
-	var problem *api.Problem
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*api.Problem](err); ok {
 		return problem
 	}
 	require.NoError(p, err)

@@ -75,8 +75,7 @@ type backlog struct{ history *history.History }
 // Events implements eventlog.Backlog.
 func (b backlog) Events(ctx context.Context, after engine.EventID, limit int) ([]engine.Published, error) {
 	events, err := b.history.Events(ctx, after, limit)
-	var gap *history.GapError
-	if errors.As(err, &gap) {
+	if gap, ok := errors.AsType[*history.GapError](err); ok {
 		return nil, &engine.GoneError{Oldest: gap.Next.String()}
 	}
 	return events, err

@@ -41,8 +41,7 @@ func (c *JobChanges) Next(ctx context.Context) (jobs []string, all bool, err err
 	for {
 		changed := c.engine.viewChanged()
 		events, more, err := c.events.log.since(c.events.at, 1000)
-		var gone *GoneError
-		if errors.As(err, &gone) {
+		if _, ok := errors.AsType[*GoneError](err); ok {
 			return c.resync(ctx)
 		}
 		if err != nil {

@@ -73,8 +73,7 @@ func isRetry(ctx context.Context, v *engine.View) bool {
 
 // inSpec moves the locations of a spec's errors from body to body.spec.
 func inSpec(err error) error {
-	var rejection *admit.Rejection
-	if errors.As(err, &rejection) {
+	if _, ok := errors.AsType[*admit.Rejection](err); ok {
 		err = problemOf(err)
 	}
 	var p *problem

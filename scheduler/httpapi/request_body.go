@@ -48,8 +48,7 @@ func (r *bodyValidator) addField(at string, f api.ProblemField) {
 
 // addInvalid adds the field errors of an api.Invalid.
 func (r *bodyValidator) addInvalid(err error) {
-	var invalid api.Invalid
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[api.Invalid](err); ok {
 		for _, f := range invalid {
 			r.addField("", f)
 		}

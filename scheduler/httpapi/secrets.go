@@ -35,8 +35,7 @@ type setSecretInput struct{ SecretPath }
 func (*setSecretInput) read(ctx context.Context, body []byte) (*api.SecretRequest, error) {
 	req := new(api.SecretRequest)
 	err := decodeBody(ctx, body, req)
-	var p *problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*problem](err); ok {
 		for i, e := range p.Errors {
 			p.Errors[i].Value = nil
 			if e.Location == "body" || strings.HasPrefix(e.Location, "body.fields") ||

@@ -74,8 +74,7 @@ func (s *handlerDeps) credentialContext(ctx context.Context) (context.Context, c
 // problemCause returns the problem that ended a context from streamContext, or nil if the caller's credentials are
 // still valid.
 func problemCause(ctx context.Context) *problem {
-	var p *problem
-	if errors.As(context.Cause(ctx), &p) {
+	if p, ok := errors.AsType[*problem](context.Cause(ctx)); ok {
 		return p
 	}
 	return nil

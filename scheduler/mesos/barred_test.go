@@ -32,7 +32,7 @@ func TestBarred(t *testing.T) {
 			return append(
 				record(&scheduler.Event{Type: scheduler.Event_SUBSCRIBED, Subscribed: &scheduler.Event_Subscribed{
 					FrameworkID: &mesos.FrameworkID{Value: "f"},
-					MasterInfo:  &mesos.MasterInfo{ID: "m", Port: ptr(uint32(5050)), Domain: domain("home")}}}),
+					MasterInfo:  &mesos.MasterInfo{ID: "m", Port: new(uint32(5050)), Domain: domain("home")}}}),
 				record(heartbeat)...)
 		}
 		window := func(after, lasts time.Duration) mesos.Unavailability {
@@ -43,9 +43,9 @@ func TestBarred(t *testing.T) {
 			return master.Response_GetAgents_Agent{AgentInfo: mesos.AgentInfo{
 				ID: &mesos.AgentID{Value: id}, Hostname: id, Domain: domain(region),
 			},
-				Active: true, PID: ptr("slave(1)@10.0.0.1:5051"),
+				Active: true, PID: new("slave(1)@10.0.0.1:5051"),
 				TotalResources: []mesos.Resource{
-					{Name: "gpus", Type: ptr(mesos.SCALAR), Scalar: &mesos.Value_Scalar{Value: gpus}},
+					{Name: "gpus", Type: new(mesos.SCALAR), Scalar: &mesos.Value_Scalar{Value: gpus}},
 				}}
 		}
 		m.agents = []master.Response_GetAgents_Agent{agent("near", "home", 0), agent("far", "away", 0),
@@ -54,7 +54,7 @@ func TestBarred(t *testing.T) {
 		for id, w := range map[string]mesos.Unavailability{"Soon": window(30*time.Minute, time.Hour),
 			"later": window(3*time.Hour, time.Hour), "over": window(-2*time.Hour, time.Hour)} {
 			m.schedule.Windows = append(m.schedule.Windows, maintenance.Window{
-				MachineIDs: []mesos.MachineID{{Hostname: ptr(id), IP: ptr("10.0.0.1")}}, Unavailability: w})
+				MachineIDs: []mesos.MachineID{{Hostname: new(id), IP: new("10.0.0.1")}}, Unavailability: w})
 		}
 		b := c.run(t, testOptions(), &harness{})
 		synctest.Wait()

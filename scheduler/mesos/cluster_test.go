@@ -265,10 +265,8 @@ func TestCluster_TaskLifecycle(t *testing.T) {
 
 	inState := func(states ...core.MesosState) func(core.Update) bool {
 		return func(u core.Update) bool {
-			for _, s := range states {
-				if u.State == s {
-					return u.Task == task
-				}
+			if slices.Contains(states, u.State) {
+				return u.Task == task
 			}
 			return false
 		}

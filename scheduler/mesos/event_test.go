@@ -20,21 +20,19 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 func TestUpdate(t *testing.T) {
 	t.Parallel()
 	status := mesos.TaskStatus{
 		TaskID: mesos.TaskID{Value: "t"}, AgentID: &mesos.AgentID{Value: "a"},
-		State: ptr(mesos.TASK_RUNNING), Source: ptr(mesos.SOURCE_EXECUTOR), Message: ptr("started"),
-		UUID: []byte("0123456789abcdef"), Healthy: ptr(true), Timestamp: ptr(1700000000.123),
+		State: new(mesos.TASK_RUNNING), Source: new(mesos.SOURCE_EXECUTOR), Message: new("started"),
+		UUID: []byte("0123456789abcdef"), Healthy: new(true), Timestamp: new(1700000000.123),
 		Data: []byte(`{"phase":"run","successes":2,"later":1}`),
 	}
 	u, err := coreUpdate(&status)
 	require.NoError(t, err)
 	require.Equal(t,
 		core.Update{Task: "t", Agent: "a", State: core.MesosRunning, Source: core.SourceExecutor, Message: "started",
-			UUID: []byte("0123456789abcdef"), Healthy: ptr(true), Timestamp: 1700000000123,
+			UUID: []byte("0123456789abcdef"), Healthy: new(true), Timestamp: 1700000000123,
 			Report: &api.Report{Phase: api.PhaseRun, Successes: 2}}, u)
 
 	status.Data = []byte(`{"phase`)
@@ -43,14 +41,14 @@ func TestUpdate(t *testing.T) {
 	require.Nil(t, u.Report)
 	require.Equal(t, core.MesosRunning, u.State, "the update is good without it")
 
-	u, err = coreUpdate(&mesos.TaskStatus{TaskID: mesos.TaskID{Value: "t"}, State: ptr(mesos.TASK_DROPPED),
-		Source: ptr(mesos.SOURCE_MASTER), Reason: ptr(mesos.REASON_INVALID_OFFERS), Data: []byte("not ours")})
+	u, err = coreUpdate(&mesos.TaskStatus{TaskID: mesos.TaskID{Value: "t"}, State: new(mesos.TASK_DROPPED),
+		Source: new(mesos.SOURCE_MASTER), Reason: new(mesos.REASON_INVALID_OFFERS), Data: []byte("not ours")})
 	require.NoError(t, err)
 	require.Equal(t, core.Update{
 		Task: "t", State: core.MesosDropped, Source: core.SourceMaster, Reason: "INVALID_OFFERS",
 	}, u)
 
-	u, err = coreUpdate(&mesos.TaskStatus{State: ptr(mesos.TaskState(99))})
+	u, err = coreUpdate(&mesos.TaskStatus{State: new(mesos.TaskState(99))})
 	require.NoError(t, err)
 	require.Equal(t, core.MesosUnknown, u.State)
 }
@@ -85,7 +83,7 @@ func TestUpdate_ExecutorNotDownloaded(t *testing.T) {
 		const output = "Failed to launch container: Failed to fetch all URIs for container 'c': exited with status 1"
 		m.send(&scheduler.Event{Type: scheduler.Event_UPDATE, Update: &scheduler.Event_Update{
 			Status: mesos.TaskStatus{
-				TaskID: mesos.TaskID{Value: "t"}, State: ptr(mesos.TASK_FAILED), Message: ptr(output),
+				TaskID: mesos.TaskID{Value: "t"}, State: new(mesos.TASK_FAILED), Message: new(output),
 			}}})
 		synctest.Wait()
 		require.Equal(t,
@@ -138,8 +136,8 @@ func TestOffer(t *testing.T) {
 		ID: mesos.OfferID{Value: "o"}, AgentID: mesos.AgentID{Value: "a"}, Hostname: "host",
 		URL: &mesos.URL{
 			Scheme:  "http",
-			Address: mesos.Address{Hostname: ptr("host"), IP: ptr("10.0.0.1"), Port: 5051},
-			Path:    ptr("/slave(1)"),
+			Address: mesos.Address{Hostname: new("host"), IP: new("10.0.0.1"), Port: 5051},
+			Path:    new("/slave(1)"),
 		},
 		Domain: &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
 			Region: mesos.DomainInfo_FaultDomain_RegionInfo{Name: "eu"},
@@ -175,16 +173,16 @@ func TestAgents_ListedWhenNeeded(t *testing.T) {
 		m.agents = []master.Response_GetAgents_Agent{{
 			AgentInfo: mesos.AgentInfo{ID: &mesos.AgentID{Value: "a"}, Hostname: "host",
 				Attributes: []mesos.Attribute{{Name: "rack", Text: &mesos.Value_Text{Value: "r1"}}}},
-			Active: true, PID: ptr("slave(1)@10.0.0.1:5051"),
+			Active: true, PID: new("slave(1)@10.0.0.1:5051"),
 			TotalResources: []mesos.Resource{
-				{Name: "cpus", Type: ptr(mesos.SCALAR), Role: ptr("*"), Scalar: &mesos.Value_Scalar{Value: 8}},
-				{Name: "cpus", Type: ptr(mesos.SCALAR), Role: ptr("perigee"), Scalar: &mesos.Value_Scalar{Value: 2}},
-				{Name: "cpus", Type: ptr(mesos.SCALAR), Role: ptr("other"), Scalar: &mesos.Value_Scalar{Value: 4}},
+				{Name: "cpus", Type: new(mesos.SCALAR), Role: new("*"), Scalar: &mesos.Value_Scalar{Value: 8}},
+				{Name: "cpus", Type: new(mesos.SCALAR), Role: new("perigee"), Scalar: &mesos.Value_Scalar{Value: 2}},
+				{Name: "cpus", Type: new(mesos.SCALAR), Role: new("other"), Scalar: &mesos.Value_Scalar{Value: 4}},
 			},
 		}, {
 			AgentInfo:   mesos.AgentInfo{ID: &mesos.AgentID{Value: "b"}, Hostname: "deactivated"},
 			Active:      true,
-			Deactivated: ptr(true),
+			Deactivated: new(true),
 		}}
 		b := c.run(t, testOptions(), &harness{})
 		synctest.Wait()
@@ -214,7 +212,7 @@ func TestAgents_ListedWhenNeeded(t *testing.T) {
 
 		b.got()
 		m.send(&scheduler.Event{Type: scheduler.Event_FAILURE, Failure: &scheduler.Event_Failure{
-			AgentID: &mesos.AgentID{Value: "a1"}, ExecutorID: &mesos.ExecutorID{Value: "e"}, Status: ptr(int32(9))}})
+			AgentID: &mesos.AgentID{Value: "a1"}, ExecutorID: &mesos.ExecutorID{Value: "e"}, Status: new(int32(9))}})
 		time.Sleep(5 * time.Second)
 		require.Equal(t, []core.Input{core.ExecutorExited{Agent: "a1", Executor: "e"}}, b.got())
 		require.Equal(t, 2, listed())

@@ -32,12 +32,12 @@ func TestWindow(t *testing.T) {
 		want           placement.Window
 	}{
 		"none": {nil, placement.Window{}},
-		"an hour": {unavailability(7*second, ptr(3600*second)),
+		"an hour": {unavailability(7*second, new(3600*second)),
 			placement.Window{From: 7000, Until: 3_607_000}},
 		"for good":          {unavailability(7*second, nil), placement.Window{From: 7000}},
 		"at once":           {unavailability(0, nil), placement.Window{From: 1}},
-		"over as it begins": {unavailability(0, ptr(int64(0))), placement.Window{From: 1, Until: 1}},
-		"longer than time":  {unavailability(7*second, ptr(int64(math.MaxInt64))), placement.Window{From: 7000}},
+		"over as it begins": {unavailability(0, new(int64(0))), placement.Window{From: 1, Until: 1}},
+		"longer than time":  {unavailability(7*second, new(int64(math.MaxInt64))), placement.Window{From: 7000}},
 	} {
 		require.Equal(t, c.want, windowOf(c.unavailability), name)
 	}
@@ -74,23 +74,23 @@ func TestMaintenance(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
 		start := time.Now().Add(time.Hour)
-		planned := unavailability(start.UnixNano(), ptr(int64(time.Hour)))
+		planned := unavailability(start.UnixNano(), new(int64(time.Hour)))
 		want := placement.Window{From: start.UnixMilli(), Until: start.Add(time.Hour).UnixMilli()}
 		m.mu.Lock()
 		m.agents = []master.Response_GetAgents_Agent{
 			{
 				AgentInfo: mesos.AgentInfo{ID: &mesos.AgentID{Value: "a"}, Hostname: "A.example"},
 				Active:    true,
-				PID:       ptr("slave(1)@10.0.0.1:5051"),
+				PID:       new("slave(1)@10.0.0.1:5051"),
 			},
 			{
 				AgentInfo: mesos.AgentInfo{ID: &mesos.AgentID{Value: "b"}, Hostname: "b.example"},
 				Active:    true,
-				PID:       ptr("slave(1)@10.0.0.2:5051"),
+				PID:       new("slave(1)@10.0.0.2:5051"),
 			}}
 		m.schedule.Windows = []maintenance.Window{{Unavailability: *planned,
 			MachineIDs: []mesos.MachineID{
-				{Hostname: ptr("a.example"), IP: ptr("10.0.0.1")}, {Hostname: ptr("b.example")},
+				{Hostname: new("a.example"), IP: new("10.0.0.1")}, {Hostname: new("b.example")},
 			}}}
 		m.mu.Unlock()
 

@@ -64,7 +64,7 @@ func TestReserved_Totals(t *testing.T) {
 	older := func(r mesos.Resource, role string, dynamic bool) mesos.Resource {
 		r.AllocationInfo, r.Role = nil, &role
 		if dynamic {
-			r.Reservation = &mesos.Resource_ReservationInfo{Principal: ptr("ops")}
+			r.Reservation = &mesos.Resource_ReservationInfo{Principal: new("ops")}
 		}
 		return r
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -59,12 +60,7 @@ func (s *schedulerProcess) hasPendingAccept(offer string) bool {
 		if !ok {
 			return false
 		}
-		for _, id := range a.Offers {
-			if id == offer {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(a.Offers, offer)
 	}
 	for _, call := range s.calls {
 		if uses(call.Call) {
@@ -76,10 +72,8 @@ func (s *schedulerProcess) hasPendingAccept(offer string) bool {
 		readys = append(s.append.readys[:len(s.append.readys):len(s.append.readys)], readys...)
 	}
 	for _, r := range readys {
-		for _, call := range r.Calls {
-			if uses(call) {
-				return true
-			}
+		if slices.ContainsFunc(r.Calls, uses) {
+			return true
 		}
 	}
 	return false

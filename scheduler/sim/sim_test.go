@@ -171,8 +171,7 @@ func TestShrink(t *testing.T) {
 	for i, step := range script.Steps {
 		shorter := script
 		shorter.Steps = slices.Delete(slices.Clone(script.Steps), i, i+1)
-		var again *Failure
-		if errors.As(Run(shorter.Options()), &again) {
+		if again, ok := errors.AsType[*Failure](Run(shorter.Options())); ok {
 			require.NotEqual(t, invariantOf(f.Message), invariantOf(again.Message), "%v is not needed", step)
 		}
 	}

@@ -161,8 +161,7 @@ func (c *connection) finish(sets []*set, ends []int, err error) (removed []strin
 // handleTxnError finds the set that caused a transaction to fail, and requeues the others.
 func (c *connection) handleTxnError(sets []*set, ends []int, err error) {
 	cause := -1
-	var opErr *zookeeper.OpError
-	if errors.As(err, &opErr) {
+	if opErr, ok := errors.AsType[*zookeeper.OpError](err); ok {
 		for i := len(ends) - 1; i >= 0 && opErr.Op-1 < ends[i]; i-- { // the first operation checks the fence
 			cause = i
 		}

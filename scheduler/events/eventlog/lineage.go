@@ -59,8 +59,7 @@ func (l Lineage) cutAtBackup(cursor engine.EventID, events []engine.Published, e
 	isInBackup := func(id engine.EventID) bool {
 		return id.Incarnation == cursor.Incarnation && id.Index <= l.Restores[rank].Index
 	}
-	var gone *engine.GoneError
-	if errors.As(err, &gone) {
+	if gone, ok := errors.AsType[*engine.GoneError](err); ok {
 		if end, ok := l.GapEnd(cursor, gone); ok && isInBackup(end) {
 			return nil, gone
 		}

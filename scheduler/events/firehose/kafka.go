@@ -186,7 +186,7 @@ func (k *Kafka) checkTopic(ctx context.Context, client *kgo.Client, checkWrite b
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	req, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-	topic.Topic = kmsg.StringPtr(k.Topic)
+	topic.Topic = new(k.Topic)
 	req.Topics, req.IncludeTopicAuthorizedOperations = append(req.Topics, topic), checkWrite
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {

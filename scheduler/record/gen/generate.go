@@ -55,7 +55,7 @@ func generate(root string) ([]output, error) {
 	}
 	return runPlugin(root, &pluginpb.CodeGeneratorRequest{
 		FileToGenerate: names,
-		Parameter:      proto.String("paths=source_relative"),
+		Parameter:      new("paths=source_relative"),
 		ProtoFile:      files,
 	})
 }

@@ -21,8 +21,7 @@ func (s *scheduler) readInOrder(after engine.EventID, limit int) string {
 	var out []string
 	for range 1000 {
 		events, err := s.Events(s.p.Context(), after, limit)
-		var gap *GapError
-		if errors.As(err, &gap) {
+		if gap, ok := errors.AsType[*GapError](err); ok {
 			after = gap.Next
 			out = append(out, "gap")
 			continue

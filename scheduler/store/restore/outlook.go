@@ -92,9 +92,7 @@ func Predict(s *contents.State, cfg core.Config, view *MesosView, now time.Time)
 	f := forecast{now: now.UnixMilli(), view: view, before: map[string]record.Message{},
 		after: map[string]record.Message{},
 		out:   &Outlook{Killed: []Task{}, Missing: []Task{}, Started: []Task{}}}
-	for key, m := range s.Decoded() {
-		f.before[key] = m
-	}
+	maps.Insert(f.before, s.Decoded())
 	maps.Copy(f.after, f.before)
 	f.step(c, core.Elected{Scheduler: "restore"})
 	if view != nil {

@@ -53,8 +53,7 @@ func (a *agent) transportError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &netErr) && netErr.Timeout() {
 		return newError(Timeout, "agent %s (%s) does not respond", a.host, a.url)
 	}
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	return newError(Unreachable, "agent %s (%s) cannot be reached: %v", a.host, a.url, err)

@@ -93,10 +93,8 @@ func CleanPath(file string) (string, error) {
 		return "", newError(InvalidPath,
 			"the path %q is absolute: paths are relative to the sandbox, for example logs/stdout", file)
 	}
-	for _, part := range strings.Split(file, "/") {
-		if part == ".." {
-			return "", newError(InvalidPath, "the path %q leads out of the sandbox", file)
-		}
+	if slices.Contains(strings.Split(file, "/"), "..") {
+		return "", newError(InvalidPath, "the path %q leads out of the sandbox", file)
 	}
 	if file = path.Clean(file); file == "." {
 		file = ""
@@ -162,8 +160,7 @@ func (b *Sandbox) transportError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &netErr) && netErr.Timeout() {
 		return newError(Timeout, "agent %s (%s) does not respond", b.host, b.url)
 	}
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	return newError(Unreachable, "agent %s (%s) cannot be reached: %v", b.host, b.url, err)

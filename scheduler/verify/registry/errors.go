@@ -28,8 +28,7 @@ func errorf(format string, args ...any) error { return &Error{Message: fmt.Sprin
 
 // statusOf returns the status with which a registry rejected a request, or 0 if it did not respond.
 func statusOf(err error) int {
-	var response *remote.Error
-	if errors.As(err, &response) {
+	if response, ok := errors.AsType[*remote.Error](err); ok {
 		return response.StatusCode
 	}
 	return 0

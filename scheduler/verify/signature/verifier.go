@@ -141,8 +141,7 @@ func findStored(stored iter.Seq[api.Signature], digest string, keys []*key) *api
 func (v *Verifier) check(ctx context.Context, s subject, keys []*key) (*api.Signature, *api.ProblemField, error) {
 	if s.artifact != nil {
 		found, reason, err := v.checkArtifact(ctx, s, keys)
-		var loginErr *loginError
-		if errors.As(err, &loginErr) {
+		if loginErr, ok := errors.AsType[*loginError](err); ok {
 			return nil, unsignedProblem(s, "cannot be verified: %v", loginErr), nil
 		}
 		return found, reason, err

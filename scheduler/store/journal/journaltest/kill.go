@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -77,9 +78,7 @@ func appendForever(location string, open func(string) (journal.Journal, error)) 
 		at.Index = lastIndex(group) + 1
 		applyTo(state, group)
 		view := &view{index: lastIndex(group), records: map[string][]byte{}}
-		for k, v := range state {
-			view.records[k] = v
-		}
+		maps.Copy(view.records, state)
 		select {
 		case views <- view:
 		default:

@@ -167,8 +167,7 @@ func (c *compaction) findReusable(old manifest) error {
 	}
 	for i, ref := range old.Snapshots {
 		chunks, err := readTable(c.session, ref)
-		var damaged *journal.CorruptError
-		if errors.As(err, &damaged) {
+		if _, ok := errors.AsType[*journal.CorruptError](err); ok {
 			continue // its chunks are unknown; later compactions replace the snapshot
 		}
 		if err != nil {

@@ -84,8 +84,7 @@ func Open(ctx context.Context, client *zookeeper.Client, o Options) (*Journal, e
 		}
 	}
 	j, err := open(ctx, o, func(ctx context.Context) (session, error) { return client.Session(ctx) })
-	var missing *MissingError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*MissingError](err); ok {
 		missing.Near, _ = client.FindNearby(ctx, layoutNode, manifestNode) // an error here only leaves out the hint
 		return nil, fmt.Errorf("open journal: %w", missing)
 	}

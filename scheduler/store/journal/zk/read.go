@@ -101,8 +101,7 @@ func (j *Journal) tryLoadSnapshot(ctx context.Context, s session, apply journal.
 				return nil
 			})
 		}
-		var applyErr *applyError
-		if errors.As(err, &applyErr) {
+		if _, ok := errors.AsType[*applyError](err); ok {
 			return nil, err
 		}
 		if err != nil { // the checksum is correct, so the chunk was invalid when written
@@ -126,8 +125,7 @@ func (j *Journal) readNewestSnapshot(ctx context.Context, s session, m manifest)
 		if err == nil {
 			return ref, chunks, nil
 		}
-		var damaged *journal.CorruptError
-		if !errors.As(err, &damaged) {
+		if _, ok := errors.AsType[*journal.CorruptError](err); !ok {
 			return snapshotRef{}, nil, err
 		}
 		if stat, err := s.Exists(manifestNode); err != nil {
