@@ -304,17 +304,14 @@ func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 	return slices.DeleteFunc(add, func(u *record.Upstream) bool { return registered[u.Address] }), remove
 }
 
-// mayJoin reports whether a task that is not ready yet belongs in the load balancer. One on a disconnected agent does not
-// while another serves its instance. It then sets a timer, since nothing touches the job when the agent returns.
+// mayJoin reports whether a task that is not ready yet belongs in the load balancer. One on a disconnected agent does
+// not while another serves its instance. It then sets a timer, since nothing touches the job when an agent returns.
 func (b *balancers) mayJoin(t *task) bool {
-	if !t.rec.Proven {
-		return false
-	}
-	if b.isDisconnected(t) && t.job.slot(t.rec.Instance).find(b.serves) != nil {
+	if t.rec.Proven && b.isDisconnected(t) && t.hasServingSibling() {
 		b.touchAt(t.job, b.now+capacityWait)
-		return false
+		return t.job.slot(t.rec.Instance).find(b.serves) == nil
 	}
-	return true
+	return t.rec.Proven
 }
 
 // upstreamOf returns the load balancer's entry for a task, nil if it should have none.
