@@ -1,12 +1,8 @@
 package core
 
 import (
-	"slices"
-
-	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A task stops before its replacement serves if its job says so, or if the new one does not fit next to it. Otherwise a
@@ -16,29 +12,19 @@ import (
 // their way.
 const capacityWait = 5_000
 
-// CheckStop implements reconcile.Placement.
+// CheckStop implements reconcile.Placement. Unless it allows the stop, it schedules another reconciliation.
 func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Verdict {
-	return sv.checkStop(sv.taskByID[id], version, nil)
-}
-
-// CheckYield implements reconcile.Placement.
-func (sv *services) CheckYield(spareID, pendingID string) reconcile.Verdict {
-	pending := sv.taskByID[pendingID]
-	return sv.checkStop(sv.taskByID[spareID], pending.class.version(), pending.rec)
-}
-
-// checkStop schedules another reconciliation, unless it allows the stop. yieldsTo is as in placement.Stop.
-func (sv *services) checkStop(old *task, version reconcile.Version, yieldsTo *record.Task) reconcile.Verdict {
-	j, number := old.job, old.rec.Instance
+	old := sv.taskByID[id]
+	j, instance := old.job, old.rec.Instance
 	if !sv.hasScanBudget(j) {
 		return reconcile.Verdict{IsDeferred: true}
 	}
-	s, next := j.slot(number), j.classOf(version)
+	s, next := j.slot(instance), j.classOf(version)
 	replacement := s.onVersion(next.version())
-	stop := placement.Stop{Task: old.rec, Class: old.Class(), Next: next.placing, Pin: s.agent, YieldsTo: yieldsTo,
+	stop := placement.Stop{Task: old.rec, Class: old.Class(), Next: next.placing, Pin: s.agent,
 		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: replacement != nil && replacement != old}
 	if next.isStateful() {
-		stop.Demand = sv.placer.Reserver.Compare(next.placing, number)
+		stop.Demand = sv.placer.Reserver.Compare(next.placing, instance)
 		if !stop.Demand.IsMet && stop.Demand.Wait == "" && len(s.live) == 1 {
 			sv.touchAt(j, sv.now)
 			return reconcile.Verdict{NeedsReservation: true}
@@ -126,30 +112,13 @@ func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 	if t.class.isStateful() && sv.placer.Reserver.AgentOf(t) != "" {
 		return true
 	}
-	if sv.isFailing(t) || t.followsStallBeside(old) { // it must not displace one that serves
+	if sv.isFailing(t) { // it must not displace one that serves
 		return false
 	}
 	if t.rec.Pin != "" {
 		return sv.pinnedNeedsCapacity(t, old)
 	}
 	return sv.fitsNowhere(t) || sv.fitsOnlyOnBroken(t, old)
-}
-
-// followsStallBeside reports whether a pending task is to replace a ready one of its own version, and the last attempt
-// at that has had its time without becoming ready.
-func (t *task) followsStallBeside(old *task) bool {
-	isRestart := t.rec.Instance == old.rec.Instance && t.class.version() == old.class.version()
-	if !isRestart || !old.rec.Ready {
-		return false
-	}
-	startTime := instance.StartTime(t.job.target().class.spec.Update.Deadline.Millis())
-	hasStalled := func(other *task) bool {
-		r := other.rec
-		isAttempt := other.class.version() == t.class.version() && r.Attempt > old.rec.Attempt
-		return isAttempt && r.LaunchedAt != 0 && r.ReadyAt == 0 && r.StopAt-r.LaunchedAt >= startTime
-	}
-	s := t.job.slot(t.rec.Instance)
-	return slices.ContainsFunc(s.live, hasStalled) || slices.ContainsFunc(s.ended, hasStalled)
 }
 
 // isFailing reports whether a pending task follows a crash, and is likely to crash too. One crash does not show that

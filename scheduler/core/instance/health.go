@@ -47,13 +47,10 @@ type Task struct {
 	Since int64
 }
 
-// StartTime returns how long a task has to become ready, given its job's update.deadline. Both are in ms.
-func StartTime(deadline int64) int64 { return deadline / startsPerDeadline }
-
 // HealthOf returns the health of an instance with a task, and when that changes by itself, or 0 if it does not.
 // deadline is the job's update.deadline, in ms.
 func HealthOf(t Task, deadline, now int64) (health Health, until int64) {
-	startTime := StartTime(deadline)
+	startTime := deadline / startsPerDeadline
 	isPending := t.State == reconcile.Pending
 	switch {
 	case t.State == reconcile.Unreachable, t.IsDisconnected:

@@ -102,12 +102,6 @@ func (cl *Class) useKept(a *agent, instance uint32, isLaunched bool) {
 	}
 }
 
-// isAwaitedByOther reports whether a place of a job waits for a task, unless the stop that is being checked yields to
-// that very task.
-func (p *Placer) isAwaitedByOther(k Kept) bool {
-	return k.Awaited && (p.yieldsTo == nil || p.yieldsTo.Instance != k.Instance)
-}
-
 // keeperOn returns a place that keeps a class off an agent, or nil. Its own job's places count only for another stop,
 // and against the tasks of its other deploys.
 func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
@@ -123,7 +117,7 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	for _, place := range p.kept[a.id] {
 		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
 		isForOtherDeploy := !isAwaited && cl.binding == nil
-		bindsOwnJob := p.isAwaitedByOther(k) && (p.checksStop || isForOtherDeploy)
+		bindsOwnJob := k.Awaited && (p.checksStop || isForOtherDeploy)
 		applies := !k.WithinJob
 		if isOwn {
 			applies = bindsOwnJob
@@ -171,7 +165,7 @@ func (p *Placer) countAwaited(cl *Class, n int) {
 	}
 	p.Visits += len(cl.siblings.kept) / residentsPerVisit
 	for _, k := range cl.siblings.kept {
-		if a := p.agents[k.Agent]; a != nil && p.isAwaitedByOther(k.Kept) && k.Occupant == nil {
+		if a := p.agents[k.Agent]; a != nil && k.Awaited && k.Occupant == nil {
 			cl.siblings.count(&record.Task{Host: a.host}, n)
 		}
 	}

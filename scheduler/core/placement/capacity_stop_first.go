@@ -19,8 +19,6 @@ type Stop struct {
 	Demand   Demand // of an instance with a reservation
 	// IsQueued means that the replacement is pending, and has found no room beside the task.
 	IsQueued bool
-	// YieldsTo is the pending task of the job that gets the room, or nil if the task's own replacement does.
-	YieldsTo *record.Task
 }
 
 // CheckStop returns why a task must keep running, or "" if its replacement could start.
@@ -86,7 +84,6 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 		}
 	}
 	p.resolveAffinity(s.Next) // creates its indexes
-	p.yieldsTo = s.YieldsTo
 	count(-1)
 	p.prepareRules(s.Next)
 	if len(s.Next.shares.all) > 0 {
@@ -97,8 +94,8 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 		}
 	}
 	return func() {
+		p.stopping = nil
 		count(1)
-		p.stopping, p.yieldsTo = nil, nil
 	}
 }
 

@@ -58,7 +58,6 @@ type Placer struct {
 	stopping         *ReservedInstance              // StopObstacle assumes that it is released
 	kept             map[string][]*keptPlace        // by agent
 	checksStop       bool                           // during CheckStop
-	yieldsTo         *record.Task                   // of the Stop that is being checked; may be nil
 	recordedHolds    []Task                         // see resumeHolds
 	missing          []missingAgent                 // the oldest first
 	retired          map[string]bool                // by host name

@@ -103,8 +103,6 @@ type Placement interface {
 	CanOverlap(old string, next Version) bool
 	// CheckStop says whether a task of a version could start once old has stopped.
 	CheckStop(old string, next Version) Verdict
-	// CheckYield says whether a pending task could start once a spare one, of any instance, has stopped.
-	CheckYield(spare, pending string) Verdict
 }
 
 // Verdict is the result of Placement.CheckStop. The stop may go ahead if no field but Agent is set.

@@ -51,8 +51,6 @@ func (c cluster) CheckStop(string, Version) Verdict {
 	return Verdict{Agent: "a1"}
 }
 
-func (c cluster) CheckYield(spare, _ string) Verdict { return c.CheckStop(spare, None) }
-
 var (
 	versions = map[string]Version{"v1": 1, "v2": 2, "v3": 3}
 	turns    = map[string]Turn{"now": Now, "later": Later, "paused": Paused}

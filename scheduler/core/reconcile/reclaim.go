@@ -24,10 +24,12 @@ func (r *reconciler) reclaimWithheld(instances []instance) {
 	r.reclaim(owner, spare, pending)
 }
 
-// reclaimReplacement stops a replacement that is unlikely to become ready, if another instance has no capacity for its
-// first task. The replacement is queued again, behind that.
+// reclaimReplacement stops the second task of an unready instance, if another instance has no capacity for its
+// first. The replacement is queued again, behind that. One beside a ready task keeps its room, even if it stalls: once
+// queued, it would displace that task, or take the room of the next instance that restarts.
 func (r *reconciler) reclaimReplacement(instances []instance) {
 	isLaunched := func(t *Task) bool { return t.State != Pending }
+	isStuck := func(t *Task) bool { return t.Mark != Unmarked && t.State == Unready && t.IsBroken }
 	var pending, spare *Task
 	var owner *instance
 	for i := range instances {
@@ -37,24 +39,11 @@ func (r *reconciler) reclaimReplacement(instances []instance) {
 		}
 		if find(in.Tasks, isLaunched) == nil {
 			pending = cmp.Or(pending, find(in.Tasks, (*Task).isQueued))
-		} else if stuck := in.stuckReplacement(); stuck != nil {
-			spare, owner = stuck, in
+		} else if old := find(in.Tasks, isStuck); old != nil && in.newest(old.Version).State == Starting {
+			spare, owner = in.newest(old.Version), in
 		}
 	}
 	r.reclaim(owner, spare, pending)
-}
-
-// stuckReplacement returns the starting replacement of a marked task if either of them is broken, and otherwise nil. A
-// replacement counts as broken only while an update leaves its version.
-func (in *instance) stuckReplacement() *Task {
-	old := find(in.Tasks, func(t *Task) bool { return t.Mark != Unmarked && t.isEstablished() })
-	if old == nil {
-		return nil
-	}
-	if replacement := in.newest(old.Version); replacement.State == Starting && (old.IsBroken || replacement.IsBroken) {
-		return replacement
-	}
-	return nil
 }
 
 // reclaim stops a spare task if a pending one needs its capacity, and could then start. It reports whether it did.
@@ -63,7 +52,7 @@ func (r *reconciler) reclaim(owner *instance, spare, pending *Task) bool {
 	if pending == nil || spare == nil || !r.placement.NeedsCapacity(pending.ID, spare.ID) {
 		return false
 	}
-	agent := r.placement.CheckYield(spare.ID, pending.ID).Agent
+	agent := r.placement.CheckStop(spare.ID, pending.Version).Agent
 	if agent != "" {
 		r.stop(owner, spare, Stop{Cause: Yields, Other: pending.ID, Agent: agent})
 	}

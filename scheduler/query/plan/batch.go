@@ -165,11 +165,6 @@ func (b *batchTrial) CanOverlap(id string, _ reconcile.Version) bool {
 	return b.Trial.CanOverlap(b.tasksOf(instanceOf(id))[0])
 }
 
-// CheckYield implements reconcile.Placement.
-func (b *batchTrial) CheckYield(spare, _ string) reconcile.Verdict {
-	return b.CheckStop(spare, reconcile.None)
-}
-
 // CheckStop implements reconcile.Placement. It warns of the first stop that the scheduler would refuse, but allows it,
 // so that the plan can say what the new task lacks.
 func (b *batchTrial) CheckStop(id string, _ reconcile.Version) reconcile.Verdict {

@@ -184,6 +184,9 @@ func (w *world) stalledDeploy() *violation {
 	if slices.ContainsFunc(w.tasks, lacksRoom) { // no task makes way for one that has crashed
 		return nil
 	}
+	if slices.ContainsFunc(w.tasks, w.isStuckReplacement) && !slices.ContainsFunc(w.agents, w.isFree) {
+		return nil
+	}
 	awaitsRetry := func(t *task) bool {
 		return w.latest().owns(t) && w.isCrashing(t) && t.NotBefore > w.now.UnixMilli() && !w.isGivenUp(t.Instance)
 	}

@@ -33,6 +33,13 @@ func (w *world) awaitsAgent(t *task) bool {
 
 func (w *world) isInTheWay(t *task) bool { return w.delaysStart(t) || w.awaitsAgent(t) }
 
+// isStuckReplacement reports whether a restart has put a task that does not become ready beside one that serves. It keeps
+// its room until a user cancels the restart.
+func (w *world) isStuckReplacement(t *task) bool {
+	isRestarted := func(old *task) bool { return old.mustRestart && old.serves && old.version == t.version }
+	return t.failsCheck() && !t.hasServed && w.hasTask(t.Instance, isRestarted)
+}
+
 // mayWait reports whether an instance may get no further task for now.
 func (w *world) mayWait(instance uint32) bool {
 	holdsUp := func(t *task) bool { return w.isInTheWay(t) || t.isCutOff() && !t.isStopping() }
