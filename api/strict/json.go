@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"unicode/utf8"
 )
 
@@ -123,13 +122,12 @@ func (r *jsonReader) token() (json.Token, error) {
 // syntaxError returns an error with the position of invalid JSON, which the decoder's own errors lack.
 func (r *jsonReader) syntaxError(err *json.SyntaxError) error {
 	errors.As(json.Unmarshal(r.data, new(json.RawMessage)), &err)
-	offset := max(0, min(int(err.Offset), len(r.data))-1)
+	read := r.data[:min(int(err.Offset), len(r.data))] // ends with the invalid character
+	_, size := utf8.DecodeLastRune(read)
+	offset := len(read) - size
 	message := "is not JSON: " + err.Error()
-	c, _ := utf8.DecodeRune(r.data[offset:])
 	if name := invisibleAt(r.data, offset); name != "" {
 		message = invisibleMessage(name)
-	} else if _, where, ok := strings.Cut(err.Error(), "' "); ok && c >= utf8.RuneSelf { // err has only one byte
-		message = fmt.Sprintf("is not JSON: invalid character %q %s", c, where)
 	}
 	return &SyntaxError{At: PositionOf(r.data, offset), Message: message}
 }
