@@ -141,22 +141,31 @@ func explainFlagError(c *cobra.Command, err error) error {
 		unknown *pflag.NotExistError
 		empty   *pflag.ValueRequiredError
 		invalid *pflag.InvalidValueError
-		number  *strconv.NumError
 	)
 	switch {
 	case errors.As(err, &unknown):
 		return unknownFlag(c, unknown)
 	case errors.As(err, &empty):
 		return usageErrorf("--%s needs a value", empty.GetFlag().Name)
-	case errors.As(err, &number) && errors.As(err, &invalid) && errors.Is(number, strconv.ErrSyntax):
-		return usageErrorf("--%s %s: it must be %s", invalid.GetFlag().Name, invalid.GetValue(),
-			map[bool]string{true: "true or false", false: "a whole number"}[invalid.GetFlag().Value.Type() == "bool"])
-	case errors.As(err, &number) && errors.As(err, &invalid):
-		return usageErrorf("--%s %s: the number is too large", invalid.GetFlag().Name, invalid.GetValue())
 	case errors.As(err, &invalid):
-		return usageErrorf("--%s: %w", invalid.GetFlag().Name, invalid.Unwrap())
+		return invalidFlag(invalid)
 	}
 	return usageErrorf("%w", err)
+}
+
+func invalidFlag(e *pflag.InvalidValueError) error {
+	name, value, kind := e.GetFlag().Name, e.GetValue(), e.GetFlag().Value.Type()
+	isInteger := slices.Contains([]string{"int", "uint", "uint16", "uint32", "uint64"}, kind)
+	hasOnlyDigits := value != "" && strings.Trim(value, "0123456789") == ""
+	switch {
+	case kind == "bool":
+		return usageErrorf("--%s %s: it must be true or false", name, value)
+	case isInteger && hasOnlyDigits:
+		return usageErrorf("--%s %s: the number is too large", name, value)
+	case isInteger:
+		return usageErrorf("--%s %s: it must be a whole number", name, value)
+	}
+	return usageErrorf("--%s: %w", name, e.Unwrap())
 }
 
 func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
