@@ -27,7 +27,7 @@ func (w *world) finish() {
 		w.settle()
 	}
 	w.passHolds()
-	if d := w.latest(); d.State == failed && d.keepsData || d.hasLeftInstances() { // the user has to act
+	if d := w.latest(); d.State == failed && (d.keepsData || d.isUndone) || d.isStoppedRollback() { // the user has to act
 		w.request(core.RollBack{Job: serviceKey})
 		w.settle()
 		w.passHolds()

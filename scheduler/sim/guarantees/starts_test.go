@@ -49,6 +49,8 @@ func (w *world) expectedVersion(t *task) version {
 		return last.version
 	case d.isComplete():
 		return w.target()
+	case w.isStoppedByFailure(d) && w.service.hasVolumes && !d.reached[t.Instance] && t.version == in.lastLaunched:
+		return t.version // that has opened its volumes, even if it has never served
 	case w.isStoppedByFailure(d) && in.madeWayFor == d.version && !in.wasMoved:
 		return d.version
 	case w.isStoppedByFailure(d) && !d.reached[t.Instance], w.isStoppedByFailure(d) && in.lastServed == d.version:

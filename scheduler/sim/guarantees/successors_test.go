@@ -51,7 +51,8 @@ func (w *world) checkScaleDown(t *task) {
 
 // protectsOnlyInstance reports whether a deploy has to wait for room.
 func (w *world) protectsOnlyInstance() bool {
-	hasChosen := w.unavailableLimit != nil || w.stopsFirst() || w.service.isPerAgent
+	forbidsOverlap := func(d *deploy) bool { return w.forbidsOverlap(d.version) }
+	hasChosen := w.unavailableLimit != nil || slices.ContainsFunc(w.deploys, forbidsOverlap) || w.service.isPerAgent
 	return w.size() == 1 && !hasChosen && isDeploying(w) && !w.latest().isRollback()
 }
 

@@ -13,8 +13,9 @@ import (
 // endedTasksKept is how many ended tasks of an instance the journal keeps.
 const endedTasksKept = 10
 
-// canUpgrade reports whether the journal still has the ended tasks, from which a leader derives its instances.
-func canUpgrade(w *world) bool { return w.since(epoch) < month }
+// canUpgrade reports whether the journal still has the ended tasks, from which a leader derives its instances. No
+// earlier release lets the two sets of a blue-green service share the traffic.
+func canUpgrade(w *world) bool { return w.since(epoch) < month && !w.sharesTraffic }
 
 // upgrade is a failover from a release that did not record instances.
 func upgrade(w *world) {
