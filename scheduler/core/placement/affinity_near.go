@@ -120,7 +120,10 @@ func (cl *Class) violatesNear(a *agent) bool {
 
 // losesNear reports whether an agent meets an entry of near only through tasks that are stopping, including old.
 func (cl *Class) losesNear(a *agent, old *record.Task) bool {
-	return slices.ContainsFunc(cl.near, func(r relation) bool { return !r.maySeed && r.index.isLeaving(a, old) })
+	return slices.ContainsFunc(cl.near, func(r relation) bool {
+		seedsAfterwards := r.jobs == cl.Job && len(r.index.values) == 1 // they are the last ones of its own job
+		return !r.maySeed && !seedsAfterwards && r.index.isLeaving(a, old)
+	})
 }
 
 // isLeaving reports whether the indexed tasks in an agent's domain are all stopping.
