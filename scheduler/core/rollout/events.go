@@ -60,9 +60,12 @@ func forgetFailures(rec *record.Rollout) {
 	rec.Failures, rec.SidecarFailures, rec.StepFailures, rec.LostAgents = nil, nil, 0, 0
 }
 
-// ResumeJob records that the deploy's job is resumed. All instances restart, so the step starts over.
+// ResumeJob records that the deploy's job is resumed. All instances restart, so the step starts over, unless its bake
+// has yet to be judged for a relapse.
 func ResumeJob(rec *record.Rollout, step steps.Step, now int64) {
-	startOver(rec, step, now)
+	if !hasSpoiledBake(rec) {
+		startOver(rec, step, now)
+	}
 	rec.AwaitsResume, rec.PulseAt = false, now
 }
 

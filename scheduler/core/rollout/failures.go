@@ -143,8 +143,11 @@ func (m *machine) exceedsStepFailures() bool {
 // isBakeSpoiled reports whether an instance has violated checks.healthy.
 func (m *machine) isBakeSpoiled() bool {
 	isChecked := m.rec.Phase == baking && m.step.Bake > 0 && m.checksHealth()
-	return isChecked && (m.rec.StableAt == 0 || m.hasRelapse())
+	return isChecked && (hasSpoiledBake(m.rec) || m.hasRelapse())
 }
+
+// hasSpoiledBake reports whether an instance has relapsed while the bake was paused.
+func hasSpoiledBake(rec *record.Rollout) bool { return rec.Phase == baking && rec.StableAt == 0 }
 
 // lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
 // A rollback skips a canary like any other instance.
