@@ -239,7 +239,8 @@ func (ds *deploys) supersede(j *job, reason string) {
 	case r.rec.Phase == phaseKeeping:
 		ds.rollouts.endRollout(r, reason)
 	default:
-		if from := j.deploy(r.deploy.rec.From); r.rec.AwaitsResume && from != nil {
+		leavesNoTrace := r.rec.AwaitsResume && !r.isRollback() // the version that a rollback leaves stays left
+		if from := j.deploy(r.deploy.rec.From); leavesNoTrace && from != nil {
 			ds.editJob(j).Deploy = from.rec.Number // the last one that ran
 		}
 		ds.rollouts.endDeploy(j, r.deploy, deploySuperseded, reason+ds.interruptionNote(r))

@@ -117,6 +117,18 @@ func TestRollback_IsNotUndoneByACancelOrALaterFailure(t *testing.T) {
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
 }
 
+func TestRollback_OfAPausedJobIsNotUndoneByALaterFailure(t *testing.T) {
+	c := newReleased(t, `"instances":2`)
+	c.must(PauseJob{Job: frontend})
+	c.must(RollBack{Job: frontend})
+	c.failDeploys(4)
+	c.must(c.service(frontend, 3, `"instances":2`))
+	c.must(ResumeJob{Job: frontend})
+	c.run(90)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
+}
+
 func TestRollback_GetsFurtherWithEachRepetition(t *testing.T) {
 	c := newReleased(t, `"instances":4,"update":{"batch":1,"retries":1}`)
 	for _, want := range [][]uint32{{2, 2, 2, 2}, {2, 2, 4, 4}} {

@@ -143,7 +143,9 @@ func (t *task) awaitsRollback() bool {
 }
 
 func (j *job) movedTo(v reconcile.Version) instance.Moved {
-	return instance.Moved{To: v, IsStable: v == j.stableVersion()}
+	rollback := j.unfinishedRollback()
+	isRollback := rollback != nil && v == rollback.class.version()
+	return instance.Moved{To: v, IsStable: v == j.stableVersion(), IsRollback: isRollback}
 }
 
 func (j *job) settled() instance.Settled {

@@ -30,6 +30,8 @@ func (e Left) apply(State) State {
 type Moved struct {
 	To       Version
 	IsStable bool
+	// IsRollback means that a rollback's deploy has brought the version. No later deploy undoes that.
+	IsRollback bool
 }
 
 func (e Moved) apply(s State) State {
@@ -37,8 +39,11 @@ func (e Moved) apply(s State) State {
 		s.Committed = e.To
 		s.Basis = NoBasis
 	}
-	if e.IsStable {
+	switch {
+	case e.IsStable:
 		s.Fallback = none
+	case e.IsRollback:
+		s.Fallback = e.To
 	}
 	return s
 }
