@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -77,6 +78,8 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		goal.Current = incumbent.class.version()
 	case p.next != nil && state.Committed == goal.Next:
 		goal.Turn = reconcile.Now
+	case state.Basis == instance.Restarting && !p.isRollback: // the stop was checked for that version
+		goal.Current = j.ifRestartable(state.Committed)
 	case p.isRollback:
 		goal.Current = j.ifRestartable(state.InRollback())
 		if goal.Current == reconcile.None {

@@ -127,13 +127,13 @@ func (t *task) exit() instance.Exit {
 // moved, or its replacement has been tried and is not ready. After any other end, the instance rolls back.
 func (t *task) awaitsRollback() bool {
 	j := t.job
+	if t.wasRestarted() {
+		return t.isRolledBack()
+	}
 	isLater := j.target().rec.State == deploySucceeded && t.class.version() > j.target().class.version()
 	isRolledBack := t.class.generation > j.rec.SettledThrough && (j.isRollingBack() || isLater)
 	if !isRolledBack {
 		return false
-	}
-	if t.wasRestarted() {
-		return j.isRollingBack()
 	}
 	wasTried := func(next *task) bool {
 		isReplacement := next.class.version() == j.target().class.version() && next.rec.ReadyAt == 0
