@@ -23,7 +23,7 @@ func TestExplain_SaysThatTheKeptSetIsIncompleteWhileTasksArePending(t *testing.T
 	})
 	_, out, errs := r.run("explain", job)
 	require.Contains(t, out, waits, errs)
-	require.Contains(t, out, "may give both sets traffic")
+	require.Contains(t, out, "waits for the old set")
 }
 
 func TestRollback_NamesSecrets(t *testing.T) {

@@ -357,7 +357,7 @@ func (v *rolloutView) footer(width int) []string {
 		lines = append(lines, fmt.Sprintf("`perigee promote %s` continues it%s", d.Job, v.cancelHint()))
 	case isOldSetIncomplete(r):
 		lines = append(lines,
-			fmt.Sprintf("`perigee rollback %s` may give both sets traffic until the old one is ready", d.Job))
+			fmt.Sprintf("`perigee rollback %s` waits for the old set, and needs capacity for both", d.Job))
 	case r.Phase == api.PhaseKeeping:
 		lines = append(lines, fmt.Sprintf("`perigee rollback %s` switches back to the old set", d.Job))
 	}

@@ -99,7 +99,7 @@ func TestRollout_Descriptions(t *testing.T) {
 		{"has lost its old set", api.Rollout{Phase: api.PhaseKeeping, Target: 2, Waits: "only 0 of 2 are ready"},
 			[]string{
 				"▸ batch 1 of 2  2 of 2 serving; only 0 of 2 are ready",
-				"`perigee rollback web/devel/hello` may give both sets traffic until the old one is ready",
+				"`perigee rollback web/devel/hello` waits for the old set, and needs capacity for both",
 			}},
 		{"returns", api.Rollout{Phase: api.PhaseReturning, Cause: "status 1", Deadline: in(time.Minute)},
 			[]string{

@@ -82,7 +82,7 @@ func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reaso
 		stopReason := abandonedReason(d, state)
 		if j.rec.Paused || j.rec.Removing {
 			stopReason = j.stopReason()
-		} else if j.rec.ServingOnly != 0 {
+		} else if j.rec.ServingOnly != 0 && !j.isRollingBack() {
 			stopReason = r.takeoverReason()
 		}
 		ro.endRollout(r, stopReason)

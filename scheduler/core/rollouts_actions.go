@@ -48,7 +48,7 @@ func (ro *rollouts) perform(r *jobRollout, d *description, action rollout.Action
 	case rollout.CancelSwitch:
 		ro.endSwitch(r.job)
 	case rollout.SwitchBack:
-		ro.switchBack(r, a.IsShared)
+		ro.switchBack(r)
 	case rollout.Skipped:
 		ro.goOnWithout(r, a.Instances)
 	case rollout.Succeed:

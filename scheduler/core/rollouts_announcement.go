@@ -65,6 +65,7 @@ func (ro *rollouts) handleAnnouncedDeploys(deploys map[string]uint32) {
 		switch r := j.rollout; {
 		case isSwitching && r.rec.Phase == phaseRollingBack:
 			ro.endSwitch(j)
+			ro.withholdOldSet(r)
 		case isSwitching && !r.rec.Announced, r.rec.Deploy == deploys[key] && ro.awaitsAnnouncement(j, r.rec):
 			ro.editRollout(r).Announced = true
 		default:

@@ -55,69 +55,6 @@ func (c *storageCluster) deployChecked(deploy uint32, instances int, update stri
 	c.reportReady(deploy, true)
 }
 
-// withUnreadyOldSet returns a cluster in which a rollback of three instances finds none of the old set ready.
-func withUnreadyOldSet(t *testing.T) *storageCluster {
-	c := parallelCluster(t, 1)
-	c.deployChecked(1, 3, blueGreen)
-	c.deployChecked(2, 3, blueGreen)
-	c.reportReady(1, false)
-	c.must(RollBack{Job: frontend})
-	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
-	return c
-}
-
-func TestBlueGreen_RollbackSharesTheTrafficUntilTheOldSetIsReady(t *testing.T) {
-	c := withUnreadyOldSet(t)
-	c.failOver()
-	c.run(5)
-	c.reportReady(1, true, 1)
-	require.Equal(t, []uint32{2, 1, 2}, c.endpoints())
-	c.reportReady(1, true)
-	require.Equal(t, []uint32{1, 1, 1}, c.endpoints())
-	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
-}
-
-func TestBlueGreen_RollbackLetsBothSetsRecover(t *testing.T) {
-	const fields = blueGreen + `,"availability":{"min":3}`
-	c := parallelCluster(t, 1)
-	c.deployChecked(1, 4, fields)
-	c.deployChecked(2, 4, fields)
-	c.reportReady(1, false, 1, 2, 3)
-	c.reportReady(2, false, 1, 2, 3)
-	c.submit(RollBack{Job: frontend})
-	c.reportReady(2, true, 1, 2, 3)
-	require.Equal(t, []uint32{1, 2, 2, 2}, c.endpoints())
-}
-
-func TestBlueGreen_RollbackStopsIfTheOldSetStaysUnready(t *testing.T) {
-	c := withUnreadyOldSet(t)
-	c.run(65)
-	require.Equal(t, deployFailed, c.latestOf(frontend).State)
-	require.Contains(t, c.latestOf(frontend).Reason, "instances 0 to 2 run deploy 2")
-	c.crash(c.ready(frontend)[0])
-	c.reportReady(2, true)
-	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
-	c.must(RollBack{Job: frontend})
-	require.EqualValues(t, 1, c.latestOf(frontend).Of, "it can be tried again")
-}
-
-func TestBlueGreen_AWaitingRollbackIsSuperseded(t *testing.T) {
-	c := withUnreadyOldSet(t)
-	c.deployChecked(3, 3, blueGreen)
-	require.Equal(t, []uint32{3, 3, 3}, c.endpoints())
-}
-
-func TestBlueGreen_RollbackRestartsTheOldSet(t *testing.T) {
-	c := parallelCluster(t, 1)
-	c.deployChecked(1, 1, blueGreen)
-	c.deployChecked(2, 1, blueGreen)
-	c.crash(c.core.jobByKey[frontend].slot(0).onVersion(1).rec)
-	c.must(RollBack{Job: frontend})
-	require.Equal(t, []uint32{2}, c.endpoints())
-	c.reportReady(1, true)
-	require.Equal(t, []uint32{1}, c.endpoints())
-}
-
 func TestBlueGreen_NoSwitchIfEveryFailureIsTolerated(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.deployChecked(1, 1, blueGreen)

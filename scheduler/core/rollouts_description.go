@@ -28,8 +28,8 @@ func (ro *rollouts) describe(r *jobRollout) *description {
 	d.Blocker = ro.lacksAgents(j)
 	switch {
 	case r.rec.Phase == phaseKeeping:
-	case r.awaitsSwitchBack():
-		d.CanSwitchBack = ro.canSwitchBack(r)
+	case r.awaitsSwitchBack() && ro.canSwitchBack(r):
+		d.CanSwitchBack = true
 	case r.awaitsServerSetBack():
 		d.Blocker, d.wait = rollout.Unlisted, &record.Wait{Kind: waitServerSet}
 	case d.Blocker != rollout.None:
@@ -45,7 +45,11 @@ func (ro *rollouts) describeInstances(r *jobRollout, d *description) {
 	j, version := r.job, r.goal().version()
 	members := r.members(d.Step(r.rec))
 	d.Instances = ro.waiting[:0]
-	for position := range int(j.rec.Instances) {
+	size := int(j.rec.Instances)
+	if r.awaitsSwitchBack() {
+		size = r.oldSetSize()
+	}
+	for position := range size {
 		number := j.rec.InstanceAt(position)
 		isDue := members.Has(position)
 		_, isSteady := j.steadyOn(number)
@@ -81,6 +85,8 @@ func (ro *rollouts) describeInstance(r *jobRollout, number uint32, isDue bool) r
 func (ro *rollouts) excuseOf(r *jobRollout, number uint32) rollout.Blocker {
 	s := r.job.slot(number)
 	switch isReturning := r.job.isRollingBack(); {
+	case r.awaitsSwitchBack():
+		return rollout.None
 	case isReturning && r.isUntouchedAndUnready(s), r.isRollback() && ro.services.isLeftBehind(r, s):
 		return rollout.Damage
 	case isReturning:
@@ -130,6 +136,11 @@ func (ro *rollouts) describeStep(r *jobRollout, d *description) {
 			d.Blocker = rollout.Budget
 		}
 		ro.addFault(j, &d.Waits)
+	case r.awaitsSwitchBack():
+		if t := ro.findUnconfirmed(j, r.goal().version()); t != nil {
+			ro.addDoubt(t, &d.Waits)
+			d.wait = ro.waitFor(t)
+		}
 	case j.isRollingBack():
 		ro.describeTraffic(r, d)
 	default:

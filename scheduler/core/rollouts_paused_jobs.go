@@ -47,6 +47,9 @@ func (ro *rollouts) pauseRollout(j *job) {
 
 // endPausedRollback ends the rollback of a paused job, which has no running instances to roll back.
 func (ro *rollouts) endPausedRollback(r *jobRollout) {
+	if r.awaitsSwitchBack() {
+		ro.restoreInstanceCount(r)
+	}
 	ro.settleThrough(r.job, r.deploy.class.version())
 	ro.endDeploy(r.job, r.deploy, r.rec.Outcome, r.rec.Cause+resumeHint(r.rec.Back))
 }

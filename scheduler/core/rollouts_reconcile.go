@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 )
@@ -34,10 +36,13 @@ func (ro *rollouts) phaseOf(j *job) phase {
 		return phase{instances: n, isFrozen: r.rec.FromPause}
 	case ro.lacksAgents(j) != rollout.None:
 		return phase{instances: n, isFrozen: true}
-	case r.rec.Phase == phaseKeeping, r.awaitsSwitchBack():
+	case r.rec.Phase == phaseKeeping:
 		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class}
+	case r.awaitsSwitchBack():
+		return phase{instances: n, serving: j.classWithTraffic(), withheld: r.fallback().class, withheldSize: r.oldSetSize()}
 	case r.awaitsServerSetBack():
-		return phase{instances: n, serving: r.fallback().class, withheld: r.deploy.class, keepsWithheld: true}
+		return phase{instances: n, serving: cmp.Or(j.classWithTraffic(), r.fallback().class),
+			withheld: j.onlyClassOf((*task).isWithheld), keepsWithheld: true}
 	case r.rec.Phase == phaseRollingBack:
 		return ro.rollbackPhase(r, n)
 	case r.isBlueGreen():

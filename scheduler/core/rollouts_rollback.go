@@ -30,10 +30,9 @@ func (ro *rollouts) beginRollback(r *jobRollout, outcome record.DeployState, cau
 	j.rec.Stable = r.rec.Back
 	ro.offers.countDeploying(j)
 	if hasSwitched {
-		ro.advance(r) // the traffic returns in this entry
+		ro.returnFromKeeping(r)
 	} else {
-		ro.restoreInstanceCount(r)
-		ro.reverseServerSetSwitch(r)
+		ro.returnBeforeSwitch(r)
 	}
 	ro.setDeployState(j, d, deployRollingBack, cause)
 	ro.releaseUnannounced(j)
@@ -151,6 +150,8 @@ func (r *jobRollout) countRepetitions() (n int) {
 func (r *jobRollout) rollbackBudget(step steps.Step) int {
 	n, batch := int(r.job.rec.Instances), step.Target()-step.Before()
 	switch {
+	case r.awaitsSwitchBack():
+		return r.job.unavailableLimit(r.oldSetSize())
 	case r.job.isRollingBack():
 		batch = r.policy.RollbackBatch(r.rec, n)
 	case r.isBlueGreen():

@@ -35,6 +35,8 @@ type phase struct {
 
 	// serving is the class that has all traffic after the switch of a blue-green deploy, or nil.
 	serving *class
+	// set caches the version of job.classWithTraffic, which visits all instances.
+	set *reconcile.Version
 	// withheld is the class of the set without traffic, or nil. Positions below withheldSize restart on it.
 	withheld     *class
 	withheldSize int
@@ -61,7 +63,7 @@ func (cl *class) version() reconcile.Version {
 func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 	s := j.slot(j.rec.InstanceAt(position))
 	if p.next == nil && p.withheld == nil {
-		return j.steadyGoal(s)
+		return j.steadyGoal(p, s)
 	}
 	goal := reconcile.Goal{Withheld: p.withheld.version(), WithheldExpires: position >= p.withheldSize}
 	if p.next != nil {
@@ -87,13 +89,13 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		}
 	case (goal.Turn == reconcile.Now || hasBegun) && !r.isUnprovenFor(s):
 		// The version that has served restarts, since the new one may never become ready.
-		if old := state.BeforeItsTurn(j.baseVersion(s)); old == state.Served && !r.beganPaused() {
+		if old := state.BeforeItsTurn(j.baseVersion(p, s)); old == state.Served && !r.beganPaused() {
 			goal.Current = j.ifRestartable(old)
 		} else if s.onVersion(old) != nil && sv.isTooLarge(p) {
 			goal.Current = old
 		}
 	default:
-		goal.Current = sv.untilItsTurn(j, s, position).version()
+		goal.Current = sv.untilItsTurn(j, p, s, position).version()
 	}
 	if goal.Current != reconcile.None && j.rollout.hasLostTurn(p, position) {
 		return reconcile.Goal{Current: goal.Current}
@@ -127,7 +129,7 @@ func (r *jobRollout) hasLostTurn(p *phase, position int) bool {
 }
 
 // steadyGoal returns the goal of an instance that no deploy updates. A live task stays on its version.
-func (j *job) steadyGoal(s *slot) reconcile.Goal {
+func (j *job) steadyGoal(p *phase, s *slot) reconcile.Goal {
 	target, state := j.target(), s.state()
 	var goal reconcile.Goal
 	if target.rec.State == deploySucceeded && !target.class.isStateful() { // with volumes, it would never start
@@ -138,8 +140,10 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	switch incumbent := s.incumbent(); {
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
+	case j.setVersion(p) != reconcile.None:
+		goal.Current = j.setVersion(p)
 	case target.rec.State == deploySuperseded:
-		if old := state.BeforeItsTurn(j.baseVersion(s)); s.onVersion(old) != nil {
+		if old := state.BeforeItsTurn(j.baseVersion(p, s)); s.onVersion(old) != nil {
 			goal.Current = old
 		} else {
 			goal.Current = j.ifRestartable(old)
@@ -149,9 +153,9 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	case s.newest() != nil && state.InRollback() != reconcile.None: // a failed rollback has left its task
 		goal.Current = j.ifRestartable(state.InRollback())
 	case target.isStoppedRollback(), j.hasFailedRollback() && state.Served > j.settled().Through:
-		goal.Current = j.ifRestartable(state.AfterStoppedRollback(target.class.version(), j.baseVersion(s)))
+		goal.Current = j.ifRestartable(state.AfterStoppedRollback(target.class.version(), j.baseVersion(p, s)))
 	default:
-		goal.Current = j.ifRestartable(state.WithoutDeploy(target.class.version(), j.baseVersion(s)))
+		goal.Current = j.ifRestartable(state.WithoutDeploy(target.class.version(), j.baseVersion(p, s)))
 	}
 	goal.Current = cmp.Or(goal.Current, target.class.version())
 	return goal
@@ -165,17 +169,30 @@ func (j *job) stableVersion() reconcile.Version {
 	return reconcile.None
 }
 
-// baseVersion returns the version for an instance that remembers no other. That is the stable one. But once a rollback
-// has begun to leave that, it is only for instances that have served it, or may find its data.
-func (j *job) baseVersion(s *slot) reconcile.Version {
-	d := j.unfinishedRollback()
-	if d == nil || d.class.isStateful() || s.state().Served == j.stableVersion() {
-		return j.stableVersion()
+// baseVersion returns the version for an instance that remembers no other. That is the stable one, or that of a
+// blue-green set with traffic. But once a rollback has begun to leave the stable one, that is only for instances that
+// have served it, or may find its data.
+func (j *job) baseVersion(p *phase, s *slot) reconcile.Version {
+	if set := j.setVersion(p); set != reconcile.None {
+		return set
 	}
-	if r := j.rollout; r != nil && r.deploy == d && r.isBlueGreen() { // the stable set still has all traffic
+	d := j.unfinishedRollback()
+	if d == nil || j.hasWithheldSet() || d.class.isStateful() || s.state().Served == j.stableVersion() {
 		return j.stableVersion()
 	}
 	return d.class.version()
+}
+
+// setVersion returns the version that has all traffic of a blue-green service, or None. No other may join it.
+func (j *job) setVersion(p *phase) reconcile.Version {
+	servesAsSet := j.hasWithheldSet() || p.next == nil && j.latest().class.isBlueGreen()
+	if !servesAsSet {
+		return reconcile.None
+	}
+	if p.set == nil {
+		p.set = new(j.classWithTraffic().version())
+	}
+	return *p.set
 }
 
 // hasFailedRollback reports whether the last deploy that has moved instances may have ended halfway back to the job's
@@ -191,13 +208,13 @@ func (j *job) hasFailedRollback() bool {
 
 // untilItsTurn returns the class that an instance without an established task runs until a deploy reaches it. It
 // returns nil if the instance has to wait for that.
-func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
+func (sv *services) untilItsTurn(j *job, p *phase, s *slot, position int) *class {
 	r := j.rollout
 	isNew := s.state().Served == reconcile.None && s.onOtherVersion(r.deploy.class.version()) == nil
 	if s.agent == "" && isNew && r.adds(position) {
 		return nil
 	}
-	old := j.classOf(s.state().BeforeItsTurn(j.baseVersion(s)))
+	old := j.classOf(s.state().BeforeItsTurn(j.baseVersion(p, s)))
 	if old == nil {
 		old = cmp.Or(j.deploy(r.deploy.rec.From), r.deploy).class
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -224,6 +225,11 @@ func (g *liveRollout) waitReason() string {
 		}
 		return g.describeUnstable()
 	case record.RolloutPhase_ROLLOUT_PHASE_RETURNING:
+		if rollout.AwaitsSwitchBack(g.rec, g.job) {
+			ready, size := g.countOldSet()
+			return strings.TrimSuffix(fmt.Sprintf("deploy %d gets no traffic yet, since only %d of %d instances are "+
+				"ready: %s", g.rec.Back, ready, size, g.describeUnstable()), ": ")
+		}
 		return g.describeUnstable()
 	case record.RolloutPhase_ROLLOUT_PHASE_BAKING:
 		return fmt.Sprintf("the instances have to stay ready for %s", g.step.Bake)

@@ -45,11 +45,8 @@ type Switch struct{ action }
 // CancelSwitch leaves them with the old set.
 type CancelSwitch struct{ action }
 
-// SwitchBack gives the traffic to the old set of a blue-green deploy: all of it, or a share beside the new set.
-type SwitchBack struct {
-	action
-	IsShared bool
-}
+// SwitchBack gives all traffic to the set that a blue-green deploy returns to.
+type SwitchBack struct{ action }
 
 // Skipped reports instances that the rollout has given up at its deadline.
 type Skipped struct {

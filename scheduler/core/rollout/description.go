@@ -107,7 +107,8 @@ type Service struct {
 	// Hook is read only before the first step, and Conditions only once the step is stable.
 	Hook       HookRun
 	Conditions Conditions
-	// CanSwitchBack means that the old set of a blue-green deploy meets the service's availability.
+	// CanSwitchBack means that a return AwaitsSwitchBack, and that its set meets the service's availability, or is no
+	// worse than the one that has the traffic.
 	CanSwitchBack bool
 }
 

@@ -35,7 +35,7 @@ func (m *machine) checkFailures() bool {
 	switch {
 	case m.rec.Phase == before:
 		return m.failIf(HookFailed, m.Hook.hasFailed())
-	case m.rec.Phase == keeping, m.isStalled(), AwaitsSwitchBack(m.rec, m.Job):
+	case m.rec.Phase == keeping, m.isStalled():
 		return false
 	case m.rec.IsPaused():
 		if m.isBakeSpoiled() && m.rec.StableAt != 0 {

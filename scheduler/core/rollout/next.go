@@ -19,8 +19,7 @@ import (
 func Next(rec *record.Rollout, s *Service, clock Clock) (*record.Rollout, []Action) {
 	m := &machine{Service: s, rec: rec, clock: clock, step: s.Step(rec), isStable: s.IsStable(rec)}
 	m.checkPulse()
-	m.moveTraffic()
-	if m.checkFailures() {
+	if m.moveTraffic() || m.checkFailures() {
 		return m.rec, m.actions
 	}
 	m.countProgress()
@@ -120,24 +119,6 @@ func (m *machine) recordExcused() {
 	}
 	if !slices.Equal(excused, m.rec.Excused) {
 		m.edit().Excused = excused
-	}
-}
-
-// AwaitsSwitchBack reports whether a blue-green deploy is being undone, and its new set still has all the traffic.
-func AwaitsSwitchBack(rec *record.Rollout, job *record.Job) bool {
-	return rec.Phase == returning && job.ServingOnly == rec.Deploy
-}
-
-// moveTraffic takes the traffic from the set of a blue-green deploy that should no longer have it.
-func (m *machine) moveTraffic() {
-	isSwitching := m.Job.Switching == m.rec.Deploy
-	isInDoubt := m.clock.HasMaster && (m.Blocker == Unconfirmed || m.Blocker == Unjudged)
-	switch {
-	case AwaitsSwitchBack(m.rec, m.Job):
-		m.edit().SkipsStandby = !m.CanSwitchBack
-		m.do(SwitchBack{IsShared: !m.CanSwitchBack})
-	case isSwitching && (m.isHeld() || !m.isStable || isInDoubt):
-		m.do(CancelSwitch{})
 	}
 }
 

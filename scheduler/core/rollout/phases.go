@@ -54,9 +54,6 @@ var transitions = []transition{
 
 // followTransitions changes the phase for as long as that is due, and reports whether the call is over.
 func (m *machine) followTransitions() (isOver bool) {
-	if AwaitsSwitchBack(m.rec, m.Job) {
-		return true // the description is that from before the switch
-	}
 	for {
 		i := slices.IndexFunc(transitions, m.applies)
 		if i < 0 {
@@ -190,7 +187,7 @@ func (m *machine) keep() {
 
 func (m *machine) finish() {
 	switch {
-	case m.leavesInstances() && m.switchesSets():
+	case m.leavesInstances() && m.switchesAtEnd():
 		m.do(Fail{Cause: LeftBehind, Remedy: TakeOver, Instances: numbersOf(m.GivenUp)})
 	case m.leavesInstances():
 		m.fail(LeftBehind, numbersOf(m.GivenUp)...)

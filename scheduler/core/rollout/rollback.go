@@ -4,9 +4,6 @@ import "slices"
 
 // A rollback skips the instances that fail, as far as the disruption budget allows.
 
-// switchesSets reports whether the rollout starts a whole set, and then moves all traffic to it.
-func (m *machine) switchesSets() bool { return m.rec.Phase != returning && m.Policy.IsBlueGreen(m.rec) }
-
 // checkRollback stops a rollback that cannot go on, and reports whether the call is over.
 func (m *machine) checkRollback() bool {
 	if m.triesAgain() {
@@ -23,7 +20,8 @@ func (m *machine) checkRollback() bool {
 // may be there to repeat it, and the fault that has failed the deploy may be about to pass.
 func (m *machine) triesAgain() bool {
 	hasTime := m.rec.Phase == returning && len(m.rec.Skipped) == 0
-	return hasTime && (m.hasSpentBudget() || m.worksNowhere() || m.isStable && m.leavesInstances())
+	wouldEndIncomplete := m.isStable && len(m.GivenUp) > 0 && m.leavesInstances()
+	return hasTime && (m.hasSpentBudget() || m.worksNowhere() || wouldEndIncomplete)
 }
 
 // countGivenUp leaves out the instances that were down before the rollback.
@@ -70,7 +68,10 @@ func (m *machine) leavesInstances() bool {
 	if !m.isRollback() {
 		return false
 	}
-	staysBehind := func(in Instance) bool { return in.KeepsOthers && !m.switchesSets() }
+	if AwaitsSwitchBack(m.rec, m.Job) {
+		return true
+	}
+	staysBehind := func(in Instance) bool { return in.KeepsOthers && !m.switchesAtEnd() }
 	return len(m.GivenUp) > m.Policy.Failures.AtMost(m.size()) || slices.ContainsFunc(m.GivenUp, staysBehind)
 }
 

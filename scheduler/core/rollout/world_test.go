@@ -115,6 +115,8 @@ func (w *world) apply(command, rest string) {
 		w.service.Blocker = w.blocker(rest)
 	case "fits-nowhere":
 		w.service.FitsNowhere = true
+	case "old-set":
+		w.service.CanSwitchBack = rollout.AwaitsSwitchBack(w.rec, w.service.Job)
 	case "writes":
 		w.service.KeepsData = func() bool { return true }
 	case "pause", "resume", "pulse", "promote", "gate", "cancel":
@@ -231,12 +233,20 @@ func (w *world) perform(action rollout.Action) (again bool) {
 		return a.At <= w.clock.Now
 	case rollout.Tell:
 		return a.News == rollout.StepBegan
+	case rollout.SwitchBack:
+		w.say("SwitchBack")
+		w.service.Job.ServingOnly, w.service.CanSwitchBack = 0, false
+		for i := range w.instances {
+			w.instances[i].KeepsOthers = false
+		}
+		return true
 	case rollout.Skipped:
 		w.say("skips %v", a.Instances)
 		return true
 	case rollout.Succeed, rollout.EndReturn, rollout.StopOldSet:
 		w.say("%s", strings.TrimPrefix(fmt.Sprintf("%T", a), "rollout."))
 		if _, isSuccess := a.(rollout.Succeed); isSuccess && w.rec.KeepUntil != 0 {
+			w.service.Job.ServingOnly = w.rec.Deploy
 			return true
 		}
 		w.rec = nil
