@@ -177,7 +177,7 @@ var rollbackDrills = []drill{
 		deployCrashing, endsAs(failed), serve(v2, noVersion, v1))}},
 	{"a ready old set gets all traffic at once", []string{"ordinary/roomy", "balanced/roomy"}, phase{isBlueGreen: true,
 		script: script(deploySecond, switchBack, endsAs(rolledBack), serve(v1, v1, v1))}},
-	{"an unready old set shares the traffic", []string{"ordinary/roomy", "balanced/roomy"}, phase{isBlueGreen: true,
+	{"an unready old set gets no traffic", []string{"ordinary/roomy", "balanced/roomy"}, phase{isBlueGreen: true,
 		script: script(deploySecond, stickOldSet, switchBack, serve(v2, v2, v2), (*world).unstick, endsAs(rolledBack))}},
 }
 

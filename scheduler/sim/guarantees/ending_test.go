@@ -28,6 +28,7 @@ func (w *world) finish() {
 	}
 	w.passHolds()
 	if d := w.latest(); d.State == failed && (d.keepsData || d.isUndone) || d.isStoppedRollback() { // the user has to act
+		w.cure(crashes) // the version that it returns to may have succeeded without its defective instance
 		w.request(core.RollBack{Job: serviceKey})
 		w.settle()
 		w.passHolds()

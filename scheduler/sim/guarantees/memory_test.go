@@ -64,7 +64,6 @@ func (w *world) rememberDeploy(d *deploy) {
 	if !hasEnded {
 		return
 	}
-	w.sharesTraffic = w.sharesTraffic && !d.isComplete()
 	isRolledBack := (d.isUndone || d.AwaitsBefore()) && w.target() == w.lastSuccessful()
 	isComplete := d.State != failed && !d.isStoppedRollback() || d.AwaitsBefore() && isRolledBack
 	leavesMix := d.hasLeftInstances() || !d.isUndone && d.Number > 1 && w.deploys[d.Number-2].hasLeftInstances()

@@ -187,6 +187,9 @@ func (w *world) stalledDeploy() *violation {
 	if slices.ContainsFunc(w.tasks, w.isStuckReplacement) && !slices.ContainsFunc(w.agents, w.isFree) {
 		return nil
 	}
+	if !w.isHealthy(w.target()) && slices.ContainsFunc(w.tasks, w.standsIn) { // no success while a surplus task serves
+		return nil
+	}
 	awaitsRetry := func(t *task) bool {
 		return w.latest().owns(t) && w.isCrashing(t) && t.NotBefore > w.now.UnixMilli() && !w.isGivenUp(t.Instance)
 	}

@@ -1,8 +1,6 @@
 package guarantees
 
 import (
-	"cmp"
-
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -18,10 +16,6 @@ func (w *world) observeRollback(d *deploy, rec *record.Deploy) {
 	}
 	if beginsReturn && d.isRollback() && !w.isUndoing {
 		w.fail(violation{5, "a rollback is undone"})
-	}
-	if beginsReturn && d.State == succeeded {
-		isOld := func(t *task) bool { return t.version != d.version && t.wasReady && t.isActive() && !t.isCutOff() }
-		w.sharesTraffic = w.sharesTraffic || w.instancesWith(isOld) < min(cmp.Or(w.availability, w.size()), w.size())
 	}
 }
 

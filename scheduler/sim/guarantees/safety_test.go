@@ -95,9 +95,7 @@ func (w *world) checkReady(t *task) {
 }
 
 // hasSets reports whether the traffic switches as a whole. A deploy that began paused has no old set.
-func (w *world) hasSets() bool {
-	return w.phase.isBlueGreen && !w.latest().beganPaused && !w.sharesTraffic
-}
+func (w *world) hasSets() bool { return w.phase.isBlueGreen && !w.latest().beganPaused }
 
 func (w *world) checkOneSet(t *task) {
 	if w.hasSets() && w.instancesWith(func(o *task) bool { return o.serves && o.version != t.version }) > 0 {

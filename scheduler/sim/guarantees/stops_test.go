@@ -38,7 +38,7 @@ func (w *world) isStoppedFirst(t *task) bool {
 func (w *world) checkStop(t *task) {
 	isDrained := t.process.agent.isDrained
 	isReplacement := func(o *task) bool { return t.wasDrained && o.version == t.version && o.isPlaced() }
-	isUpdated := w.rollout != nil && t.isStoppedFor(w.latest())
+	isUpdated := w.rollout != nil && (t.isStoppedFor(w.latest()) || t.isStoppedForReturn())
 	isMoved := isDrained || t.mustRestart || w.hasTask(t.Instance, isReplacement) // a move can outlast its drain
 	w.checkStopInOutage(t)
 	w.checkOnlyInstance(t)
@@ -153,7 +153,8 @@ func (w *world) checkCause(t *task) {
 	isReplaced := w.hasTask(t.Instance, func(o *task) bool { return o.serves && o.Deploy != t.Deploy })
 	isRedeployed := w.rollout != nil && !w.latest().isInPlace() && t.Deploy != w.job.Deploy
 	isOutdated := t.version != w.target() && (w.rollout != nil || w.phase.isBlueGreen || !t.wasServing)
-	isOldSet := w.phase.isBlueGreen && t.Deploy != w.job.Deploy && !t.wasServing
+	isOtherSet := t.Deploy != w.job.Deploy || t.version != w.instances[t.Instance].lastServed
+	isOldSet := w.phase.isBlueGreen && isOtherSet && !t.wasServing
 	if !isReplaced && !isRedeployed && !isOutdated && !isOldSet && !w.hasMissedReturn(t) && !w.isCrashing(t) {
 		w.fail(violation{2, "a task is stopped without a cause"})
 	}

@@ -15,6 +15,9 @@ func (w *world) requiredAfterScale() int {
 	if w.job.Paused || w.service.isPerAgent {
 		return 0
 	}
+	if w.phase.isBlueGreen && w.availability == 0 { // by default, a set needs all of its instances
+		return w.size()
+	}
 	return min(max(w.minAvailable(), 1), w.size())
 }
 

@@ -54,6 +54,10 @@ func (t *task) isStoppedFor(d *deploy) bool {
 	return t.isStopping() && strings.HasPrefix(t.GetStopReason(), fmt.Sprint("replaced by deploy ", d.Number))
 }
 
+func (t *task) isStoppedForReturn() bool {
+	return t.isStopping() && strings.HasPrefix(t.GetStopReason(), "rolling back to deploy")
+}
+
 func (t *task) isJustPreempted() bool {
 	return t.wasServing && t.isStopping() && t.process.agent.isTaken
 }

@@ -14,8 +14,8 @@ import (
 const endedTasksKept = 10
 
 // canUpgrade reports whether the journal still has the ended tasks, from which a leader derives its instances. No
-// earlier release lets the two sets of a blue-green service share the traffic.
-func canUpgrade(w *world) bool { return w.since(epoch) < month && !w.sharesTraffic }
+// release that lacks their records presumes a task lost.
+func canUpgrade(w *world) bool { return w.since(epoch) < month && len(w.presumedLost) == 0 }
 
 // upgrade is a failover from a release that did not record instances.
 func upgrade(w *world) {

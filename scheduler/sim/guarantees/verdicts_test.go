@@ -163,7 +163,9 @@ func (w *world) checkScaling() {
 		w.fail(violation{6, "a change of the count succeeds although an instance does not run its spec"})
 	}
 	isWithdrawn := v != w.file.version || w.isUndoing || w.latest().isUndone
-	if state == failed && w.isHealthy(v) && !w.mayFail[v] && !isWithdrawn && !w.mayTimeOut(w.latest()) {
+	sharesVerdict := w.latest().State == failed && w.latest().version == v // checkFailure has judged that
+	mayFail := w.mayFail[v] || isWithdrawn || sharesVerdict || w.mayTimeOut(w.latest())
+	if state == failed && w.isHealthy(v) && !mayFail {
 		w.fail(violation{4, "a change of the count fails through no fault of its version"})
 	}
 }

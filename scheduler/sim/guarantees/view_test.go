@@ -24,15 +24,14 @@ var rolloutKey = record.RolloutKey(serviceKey)
 
 // view is what a user who watches the service has seen.
 type view struct {
-	job           *record.Job
-	rollout       *record.Rollout
-	deploys       []*deploy // by number
-	tasks         []*task   // the live ones, by instance and age
-	presumedLost  []*task   // they count for nothing, unless they return
-	instances     [maxInstances]instance
-	sharesTraffic bool      // a rollback has found too few of the old set ready, and the service has run two versions since
-	obstructedAt  time.Time // when isObstructed last held
-	changedAt     time.Time // of the last change of a task that is not crash-looping
+	job          *record.Job
+	rollout      *record.Rollout
+	deploys      []*deploy // by number
+	tasks        []*task   // the live ones, by instance and age
+	presumedLost []*task   // they count for nothing, unless they return
+	instances    [maxInstances]instance
+	obstructedAt time.Time // when isObstructed last held
+	changedAt    time.Time // of the last change of a task that is not crash-looping
 
 	upstreams       map[string]bool // of the load balancer, by task
 	balancerRequest string          // the last one
