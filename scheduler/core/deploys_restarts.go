@@ -69,9 +69,7 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 		result.Changed = false // it starts as soon as it may
 		return result, nil
 	case !t.launched():
-		rec := ds.editTask(t)
-		rec.NotBefore, rec.QuickFailures = 0, 0
-		ds.offers.enqueue(t)
+		ds.endBackoff(t)
 	default:
 		ds.markForRestart(t)
 		ds.editTask(t).UncheckedRestart = op.Unchecked
@@ -79,4 +77,11 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 	}
 	ds.emitTask(t, "task.restart_asked", message, "")
 	return result, nil
+}
+
+// endBackoff lets a pending task start now, since a user has asked for another attempt.
+func (ds *deploys) endBackoff(t *task) {
+	rec := ds.editTask(t)
+	rec.NotBefore, rec.QuickFailures = 0, 0
+	ds.offers.enqueue(t)
 }

@@ -114,8 +114,7 @@ func (ds *deploys) startRedeployment(
 	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
 	d.rec.Secrets = again.secrets.Pins()
 	if again.isRepeat && j.canKeepTasksFor(d) {
-		d.rec.Generation = j.target().rec.TaskGeneration()
-		d.class.generation = d.rec.Generation
+		ds.keepTasksFor(j, d)
 		rec.SkipsStandby = true
 	}
 	ds.restoreTaskJobs(j, d, source, notes, actor)
@@ -132,6 +131,17 @@ func (j *job) canKeepTasksFor(d *deploy) bool {
 	last := j.target()
 	isBack := func(t *task) bool { return t.class.version() == last.class.version() && !t.stopping() }
 	return d.runsLike(last) && maps.Equal(d.rec.Secrets, last.rec.Secrets) && j.hasLiveTask(isBack)
+}
+
+// keepTasksFor makes the tasks of a rollback that has stopped count for its repetition. Those in backoff start now.
+func (ds *deploys) keepTasksFor(j *job, d *deploy) {
+	d.rec.Generation = j.target().rec.TaskGeneration()
+	d.class.generation = d.rec.Generation
+	for _, s := range j.slots {
+		if t := s.onVersion(d.class.version()); t != nil && !t.launched() && t.rec.NotBefore > ds.now {
+			ds.endBackoff(t)
+		}
+	}
 }
 
 // reverseRollout rolls back a deploy that is in progress or still keeps its old set.

@@ -23,7 +23,6 @@ func (r *jobRollout) allowsOldSet() bool {
 
 // returnFromKeeping begins the return of a deploy whose set has the traffic. That switches back in this entry if it can.
 func (ro *rollouts) returnFromKeeping(r *jobRollout) {
-	ro.revokeSuccess(r.deploy.class)
 	if r.allowsOldSet() || ro.canSwitchBack(r) {
 		ro.advance(r)
 		return
@@ -31,12 +30,6 @@ func (ro *rollouts) returnFromKeeping(r *jobRollout) {
 	ro.services.dropWithheldSet(r.job, r.job.updateReason())
 	ro.editJob(r.job).ServingOnly = 0
 	ro.restoreInstanceCount(r)
-}
-
-// revokeSuccess makes instances remember that they have served a class, so that they restart on it until they move.
-func (ro *rollouts) revokeSuccess(cl *class) {
-	rec := ro.editJob(cl.job)
-	rec.SettledThrough = min(rec.SettledThrough, cl.generation-1)
 }
 
 // returnBeforeSwitch begins the return of a deploy whose set has no endpoints. If the ServerSet has switched ahead of
@@ -61,7 +54,6 @@ func (ro *rollouts) withholdOldSet(r *jobRollout) {
 		return
 	}
 	ro.services.dropWithheldSet(j, j.updateReason())
-	ro.revokeSuccess(serving)
 	ro.editJob(j).Withheld = r.rec.Back
 }
 

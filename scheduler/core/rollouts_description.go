@@ -1,8 +1,6 @@
 package core
 
 import (
-	"cmp"
-
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -14,6 +12,8 @@ type description struct {
 	rollout.Service
 	// wait words Service.Blocker, if only the rollout knows of that.
 	wait *record.Wait
+	// excusedFault is the passing fault that keeps an excused instance down, or None.
+	excusedFault rollout.Blocker
 }
 
 func (ro *rollouts) newDescription(r *jobRollout) *description {
@@ -58,7 +58,7 @@ func (ro *rollouts) describeInstances(r *jobRollout, d *description) {
 			d.Works = d.Works || isDue && r.works(number)
 		case isSteady && !isDue && len(ro.absent) == 0 && !r.isOutOfRetries(number): // it only waits for its turn
 		default:
-			in := ro.describeInstance(r, number, isDue)
+			in := ro.describeInstance(r, d, number, isDue)
 			if r.isOutOfRetries(number) && rollout.BlameOf(in.Blocker) != rollout.Nobody {
 				d.GivenUp = append(d.GivenUp, in)
 			} else {
@@ -69,15 +69,21 @@ func (ro *rollouts) describeInstances(r *jobRollout, d *description) {
 	ro.waiting = d.Instances
 }
 
-func (ro *rollouts) describeInstance(r *jobRollout, number uint32, isDue bool) rollout.Instance {
+func (ro *rollouts) describeInstance(r *jobRollout, d *description, number uint32, isDue bool) rollout.Instance {
 	s, version := r.job.slot(number), r.goal().version()
 	in := ro.waitingInstance(r.job, number, s.onVersion(version))
 	in.IsDue, in.KeepsOthers = isDue, s.onOtherVersion(version) != nil
 	in.HasRelapsed = r.rec.StableAt != 0 && r.hasRelapsed(s)
-	if isDue {
-		in.Blocker = cmp.Or(ro.excuseOf(r, number), in.Blocker)
-	}
 	in.WasDown = r.isRollback() && r.wasDown(s)
+	if !isDue {
+		return in
+	}
+	if excuse := ro.excuseOf(r, number); excuse != rollout.None {
+		if rollout.BlameOf(in.Blocker) == rollout.PassingFault {
+			d.excusedFault = in.Blocker
+		}
+		in.Blocker = excuse
+	}
 	return in
 }
 
@@ -133,7 +139,7 @@ func (ro *rollouts) describeStep(r *jobRollout, d *description) {
 	switch {
 	case !d.IsStable(r.rec):
 		if j.wait.GetKind() == waitBudget {
-			d.Blocker = rollout.Budget
+			d.Blocker, d.Fault = rollout.Budget, d.excusedFault // that instance counts against availability.min
 		}
 		ro.addFault(j, &d.Waits)
 	case r.awaitsSwitchBack():

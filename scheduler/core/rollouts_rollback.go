@@ -27,6 +27,9 @@ func (ro *rollouts) beginRollback(r *jobRollout, outcome record.DeployState, cau
 	hasSwitched := r.rec.Phase == phaseKeeping
 	rollout.Return(ro.editRollout(r), outcome, cause, ro.now)
 	ro.editJob(j).Deploy = r.rec.Back
+	if left := j.stableVersion(); left != r.goal().version() { // its success no longer stands
+		j.rec.SettledThrough = min(j.rec.SettledThrough, uint32(left)-1)
+	}
 	j.rec.Stable = r.rec.Back
 	ro.offers.countDeploying(j)
 	if hasSwitched {

@@ -70,7 +70,7 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		goal.Next, goal.Turn = p.next.version(), p.turnOf(position)
 	}
 	hasBegun := p.next != nil && s.onVersion(p.next.version()) != nil
-	if p.isRollback && hasBegun {
+	if hasBegun && j.rollout.isRollback() && goal.Turn == reconcile.Later { // it uses the surge, so it cannot wait
 		goal.Turn = reconcile.Now
 	}
 	switch r, incumbent, state := j.rollout, s.incumbent(), s.state(); {

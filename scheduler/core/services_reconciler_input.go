@@ -232,7 +232,8 @@ func (sv *services) isGivenUp(r *jobRollout, p *phase, number uint32) bool {
 	s := r.job.slot(number)
 	if r.isRollback() { // those that it has taken down use its budget
 		t := s.onVersion(p.next.version())
-		isHopeless := r.isOutOfRetries(number) || sv.isStranded(s) || t != nil && sv.isCrashLooping(t)
+		lacksMachine := sv.isStranded(s) || sv.isEvicted(r.job, number)
+		isHopeless := r.isOutOfRetries(number) || lacksMachine || t != nil && sv.isCrashLooping(t)
 		return isHopeless && s.agent == "" && r.wasDown(s) || sv.isUnplaced(r, s)
 	}
 	isTolerated := p.toleratesFailures && r.isOutOfRetries(number) && s.agent == "" && s.serving() == nil

@@ -112,6 +112,7 @@ func deployOwners(w *world) {
 // unconfirmed tasks, and for surplus ones that may serve.
 func deployUnchanged(w *world) {
 	w.recounted = w.file.version
+	sizeBefore := w.size()
 	w.deployFile()
 	state := w.job.Scaling.GetState()
 	hasSucceeded := w.latest().State == succeeded && state != inProgress && state != failed
@@ -127,7 +128,8 @@ func deployUnchanged(w *world) {
 		isSurplus := !w.job.HasInstance(t.Instance) && t.isLaunched()
 		return isSurplus && (t.isServing() || t.isCutOff()) || t.isCutOff() && t.Ready
 	}
-	if !hasSucceeded && count(w.tasks, isInDoubt) == 0 {
+	leavesNothing := w.size() < sizeBefore && w.instancesWith((*task).isAvailable) == 0
+	if !hasSucceeded && !leavesNothing && count(w.tasks, isInDoubt) == 0 {
 		w.fail(violation{6, "a spec that replaces no task waits for an instance that was already missing"})
 	}
 }

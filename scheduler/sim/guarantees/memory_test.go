@@ -86,11 +86,15 @@ func (w *world) rememberTask(t *task) {
 	if t.isPlaced() {
 		w.latest().hadPlace[t.Instance] = true
 	}
-	isUndone := w.latest().State == rollingBack || w.latest().State == failed && w.latest().isUndone
+	isUndone := w.latest().isRollingBack() || w.latest().State == failed && w.latest().isUndone
 	isReturning := isUndone && t.version == w.target() && t.isActive() && !t.hasServed &&
 		(t.isRequested || !w.service.hasVolumes)
 	if isReturning && !w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isActive() }) {
 		in.returnedTo = t.version
+	}
+	givesWay := t.isStopping() && !t.wasStopping && (t.isStoppedFor(w.latest()) || t.isStoppedForReturn())
+	if w.latest().isRollingBack() && givesWay && !w.hasTask(t.Instance, (*task).isActive) {
+		in.returnedTo = w.target()
 	}
 	if w.isReaching(t) {
 		w.latest().reached[t.Instance] = true

@@ -72,7 +72,8 @@ func (w *world) expectedVersion(t *task) version {
 // checkPredecessor checks a new task against another one of its instance.
 func (w *world) checkPredecessor(t, old *task) {
 	hadRollout := w.rollout != nil || w.latest().was == rollingBack // a step may start a task, and then stop the rollback
-	isRestart := old.version == t.version && (old.Deploy == t.Deploy || !hadRollout)
+	mayMixDeploys := hadRollout || w.latest().hasLeftInstances()
+	isRestart := old.version == t.version && (old.Deploy == t.Deploy || !mayMixDeploys)
 	hasThird := w.hasTask(t.Instance, func(o *task) bool { return o != t && o != old })
 	isLone := !old.hasOverlapped && !hasThird && (old.wasAlone || !old.wasStopping)
 	isOtherSet := w.phase.isBlueGreen && !isRestart
