@@ -106,7 +106,8 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		return j
 	}
 	j.err = cur.err
-	if !cur.enabled && (prev == nil || !prev.enabled) && len(before) == 0 {
+	isAnyEnabled, anyVersionWaits := p.surveyVersions(v, r, cur, prev)
+	if !isAnyEnabled && len(before) == 0 {
 		return j // the common case: keep it fast
 	}
 	isWaiting := cur.wait && current.IsInPlace() && r.Deploy != r.Stable
@@ -130,8 +131,6 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		c.members = append(c.members, m)
 	}
 	tasks, more := v.Reachable(r)
-	stableWaits := prev != nil && prev.wait
-	anyVersionWaits := cur.wait || stableWaits
 	j.watchTasks = more && anyVersionWaits
 	for _, t := range tasks {
 		if len(t.Ports) == 0 {
@@ -151,6 +150,26 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 		}
 	}
 	return j
+}
+
+// surveyVersions reports whether any version that a job may run is announced, and whether core waits for that. Besides
+// its current and stable specs, those are the later ones that a rollback has yet to replace. stable may be nil.
+func (p *planner) surveyVersions(v View, r *record.Job, current, stable *announceSpec) (isEnabled, waits bool) {
+	add := func(a *announceSpec) {
+		isEnabled = isEnabled || a != nil && a.enabled
+		waits = waits || a != nil && a.wait
+	}
+	add(current)
+	add(stable)
+	if r.LastDeploy > r.Stable {
+		v.Deploys(r.Key, func(d *record.Deploy) bool {
+			if d.Number > r.Stable {
+				add(p.spec(d))
+			}
+			return true
+		})
+	}
+	return isEnabled, waits
 }
 
 // knownMembers finds members from the previous plan. It relies on the order of tasks, which only changes

@@ -66,6 +66,31 @@ func TestPlan_WatchesStartingTasksIfEitherVersionIsAnnounced(t *testing.T) {
 	require.False(t, isWatched(false, false))
 }
 
+// returning is a job whose deploy 2 is being undone, and still has a task.
+type returning struct{ canary }
+
+func (returning) Job(key string) *record.Job {
+	return &record.Job{Key: key, Stable: 1, Deploy: 1, LastDeploy: 2}
+}
+
+func (returning) Reachable(*record.Job) ([]*record.Task, bool) {
+	return []*record.Task{{Deploy: 2, Ready: true, Ports: []uint32{31000}}}, true
+}
+
+func (v returning) Deploys(job string, yield func(*record.Deploy) bool) {
+	_ = yield(v.Deploy(job, 1)) && yield(v.Deploy(job, 2))
+}
+
+func TestPlan_ANewLeaderAnnouncesTheVersionThatARollbackHasYetToReplace(t *testing.T) {
+	t.Parallel()
+	const job = "web/prod/shop"
+	p := &planner{owner: func(string) string { return "" }, locator: new(locator), specs: map[string]*announceSpec{}}
+	plan := p.plan(returning{canary{specs: [2][]byte{specAt(t, job, ""), specAt(t, job, "zk://zk1/shop")}}}, job, nil)
+	require.Len(t, plan.claims, 1)
+	require.Len(t, plan.claims[0].members, 1)
+	require.True(t, plan.watchTasks)
+}
+
 // specAt returns the spec of a service with a ServerSet, or without one for "".
 func specAt(t *testing.T, job, serverSet string) []byte {
 	s := api.Spec{Job: job, Kind: api.KindService, Ports: []string{"http"}}
