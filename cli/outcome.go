@@ -111,8 +111,8 @@ func printDeployEnd(o *output, end *api.Deploy) {
 	}
 	text += "."
 	if r := end.Rollout; r != nil && r.Phase == api.PhaseKeeping && r.Until != nil {
-		text += fmt.Sprintf("\nThe old set is kept until %s: `perigee rollback %s` switches back to it.",
-			o.clock(*r.Until), end.Job)
+		text += fmt.Sprintf("\nThe old set is kept until %s: `%s` switches back to it.",
+			o.clock(*r.Until), switchBackCommand(end))
 	}
 	o.println(text)
 }

@@ -357,15 +357,24 @@ func (v *rolloutView) footer(width int) []string {
 		lines = append(lines, fmt.Sprintf("`perigee promote %s` continues it%s", d.Job, v.cancelHint()))
 	case isOldSetIncomplete(r):
 		lines = append(lines,
-			fmt.Sprintf("`perigee rollback %s` waits for the old set, and needs capacity for both", d.Job))
+			fmt.Sprintf("`%s` waits for the old set, and needs capacity for both", switchBackCommand(d)))
 	case r.Phase == api.PhaseKeeping:
-		lines = append(lines, fmt.Sprintf("`perigee rollback %s` switches back to the old set", d.Job))
+		lines = append(lines, fmt.Sprintf("`%s` switches back to the old set", switchBackCommand(d)))
 	}
 	var wrapped []string
 	for _, line := range lines {
 		wrapped = append(wrapped, wrap(line, width, 3)...)
 	}
 	return wrapped
+}
+
+// switchBackCommand returns the command that goes back to the set that a blue-green deploy keeps. The version that a
+// rollback has left returns only by name.
+func switchBackCommand(d *api.Deploy) string {
+	if d.Kind == api.DeployOfRollback {
+		return fmt.Sprintf("perigee rollback %s --to %d", d.Job, d.Rollout.Back)
+	}
+	return "perigee rollback " + d.Job
 }
 
 // isOldSetIncomplete reports whether a blue-green deploy keeps an old set that lacks ready instances.
