@@ -246,9 +246,10 @@ func (ro *rollouts) failBefore(r *jobRollout, cause string) {
 	}
 	// Nothing else would end a canary or a rollback that this deploy has superseded.
 	leavesCanary := j.target().rec.State == deploySuperseded && j.target() != back
-	leavesRollback := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherVersions()
-	mayUndo := r.policy.OnFailure == api.FailureRollsBack && back != nil && !ro.keepsData(r)
-	if mayUndo && (leavesCanary || leavesRollback) {
+	leavesReturn := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherVersions()
+	leavesRollback := leavesReturn || leavesCanary && j.target().rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
+	goesBack := leavesRollback || leavesCanary && r.policy.OnFailure == api.FailureRollsBack
+	if goesBack && back != nil && !ro.keepsData(r) {
 		ro.beginRollback(r, deployFailed, cause)
 		return
 	}

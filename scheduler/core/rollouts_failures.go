@@ -110,8 +110,8 @@ func (ro *rollouts) noRollbackReason(d *deploy) string {
 // failAndPause ends a failed deploy that had resumed its job, and pauses the job again.
 func (ro *rollouts) failAndPause(r *jobRollout, cause string) {
 	j, d := r.job, r.deploy
-	if prev := r.fallback(); prev != nil && !r.isRollback() {
-		ro.editJob(j).Deploy = prev.rec.Number
+	if r.fallback() != nil && !r.isRollback() {
+		ro.adoptFallback(r)
 		ro.restoreInstanceCount(r)
 		if !d.class.isStateful() { // an instance with volumes stays on the version that has opened them
 			ro.settleThrough(j, d.class.version())

@@ -26,11 +26,7 @@ func (ro *rollouts) beginRollback(r *jobRollout, outcome record.DeployState, cau
 	ro.supersedeScaling(j, r.fallback())
 	hasSwitched := r.rec.Phase == phaseKeeping
 	rollout.Return(ro.editRollout(r), outcome, cause, ro.now)
-	ro.editJob(j).Deploy = r.rec.Back
-	if left := j.stableVersion(); left != r.goal().version() { // its success no longer stands
-		j.rec.SettledThrough = min(j.rec.SettledThrough, uint32(left)-1)
-	}
-	j.rec.Stable = r.rec.Back
+	ro.adoptFallback(r)
 	ro.offers.countDeploying(j)
 	if hasSwitched {
 		ro.returnFromKeeping(r)
@@ -45,6 +41,16 @@ func (ro *rollouts) beginRollback(r *jobRollout, outcome record.DeployState, cau
 		ro.endDeploy(j, d, outcome, cause+"; no task was replaced")
 	}
 	ro.touch(j)
+}
+
+// adoptFallback makes the deploy that a rollout returns to the job's current and stable one. If the job leaves another
+// stable version, instances have to remember again that they have served that.
+func (ro *rollouts) adoptFallback(r *jobRollout) {
+	rec := ro.editJob(r.job)
+	if left := r.job.stableVersion(); left != r.fallback().class.version() {
+		rec.SettledThrough = min(rec.SettledThrough, uint32(left)-1)
+	}
+	rec.Deploy, rec.Stable = r.rec.Back, r.rec.Back
 }
 
 // restoreInstanceCount restores the number of instances if the deploy, or the autoscaling that it began, changed it.

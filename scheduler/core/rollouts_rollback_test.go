@@ -129,6 +129,32 @@ func TestRollback_OfAPausedJobIsNotUndoneByALaterFailure(t *testing.T) {
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
 }
 
+func TestRollback_IsNotUndoneByADeployThatFailsToResumeItsJob(t *testing.T) {
+	c := newReleased(t, `"instances":2`)
+	c.must(PauseJob{Job: frontend})
+	c.must(RollBack{Job: frontend})
+	c.failDeploys(4)
+	op := c.service(frontend, 3, `"instances":2`)
+	op.Resume = true
+	c.must(op)
+	c.run(90)
+	require.True(t, c.jobRecord(frontend).Paused)
+	c.must(ResumeJob{Job: frontend})
+	c.run(30)
+	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
+}
+
+func TestRollback_GoesOnAfterAFailedHookWhateverOnFailureSays(t *testing.T) {
+	c := newReleased(t, `"instances":2`)
+	c.must(PauseJob{Job: frontend})
+	c.must(RollBack{Job: frontend})
+	c.must(c.service(frontend, 3, `"instances":2,"update":{"on_failure":"stop","before":{"command":"m"},"deadline":"1m"}`))
+	c.must(ResumeJob{Job: frontend})
+	c.run(200)
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
+}
+
 func TestRollback_GetsFurtherWithEachRepetition(t *testing.T) {
 	c := newReleased(t, `"instances":4,"update":{"batch":1,"retries":1}`)
 	for _, want := range [][]uint32{{2, 2, 2, 2}, {2, 2, 4, 4}} {
