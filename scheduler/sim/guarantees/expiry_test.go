@@ -52,8 +52,8 @@ func passMonth(w *world) {
 	isToBlame := func(t *task) bool {
 		isExcused := w.rollout == nil && w.isUntouchedBySpec(t.Instance)
 		isSkipped := w.latest().isRollingBack() && w.rollout.GetSkipped()[t.Instance] // as it must be by now
-		isUntouched := w.latest().State == rollingBack && t.CreatedAt < w.latest().CreatedAt
-		return t.Deploy == w.job.Deploy && t.failsCheck() && !isExcused && !isSkipped && !isUntouched
+		wasBack := w.latest().State == rollingBack && (t.CreatedAt < w.latest().CreatedAt || t.hasServed)
+		return t.Deploy == w.job.Deploy && t.failsCheck() && !isExcused && !isSkipped && !wasBack
 	}
 	holdsUpStep := func(t *task) bool { return t.isCutOff() && w.rollout != nil && w.isInStep(t.Instance) }
 	isHopeless := w.isTooLarge(w.target()) && !w.stopsFirst() && !slices.ContainsFunc(w.tasks, holdsUpStep)

@@ -62,6 +62,9 @@ func (w *world) expectedVersion(t *task) version {
 		if d.isRollback() && d.reached[t.Instance] && in.lastEnded != nil && in.lastEnded.version == d.version {
 			return noVersion // it may have had no other task
 		}
+		if !d.isRollback() && in.lastServed < w.target() { // a successful deploy had left it behind
+			return noVersion
+		}
 		return in.lastServed
 	case d.State == rollingBack && last != nil && last.hasServed && in.lastLaunched == last.version:
 		return w.target()
