@@ -30,7 +30,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	if err := ds.admission.check(request); err != nil {
 		return Result{}, err
 	}
-	units, err := ds.prepare(op.Job)
+	units, err := ds.prepare(op.Job, op.Supersede)
 	if err != nil {
 		return Result{}, err
 	}
@@ -88,7 +88,7 @@ type preparedUnit struct {
 }
 
 // prepare does the fallible work of a deploy, for the job and then its task jobs. It changes no state.
-func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
+func (ds *deploys) prepare(admitted *admit.Job, supersedes bool) ([]preparedUnit, *Error) {
 	var all []preparedUnit
 	edition := ds.jobByKey[admitted.Key()].defaultsFor(admitted.Root())
 	for _, u := range slices.Concat([]*admit.Unit{admitted.Root()}, admitted.Tasks()) {
@@ -96,8 +96,7 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 		if p.job == nil {
 			p.job = newJob(&record.Job{Key: u.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: u.Workflow,
 				Revision: ds.lastRevision(u.Spec.Job)})
-		} else if isDeployed(p.job.requested().class.unit, p.Unit) && !p.job.isMixed() &&
-			!ds.needsMirrorDeploy(admitted, u) {
+		} else if p.job.hasOrGets(p.Unit, supersedes) && !ds.needsMirrorDeploy(admitted, u) {
 			if all = append(all, p); u == admitted.Root() {
 				break
 			}
@@ -113,6 +112,13 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 		all = append(all, p)
 	}
 	return all, nil
+}
+
+// hasOrGets reports whether a job runs a spec, or is on its way there. A blue-green rollback that waits for its set may
+// never get there, so a deploy that supersedes it is a change.
+func (j *job) hasOrGets(u *admit.Unit, supersedes bool) bool {
+	replacesWait := supersedes && j.rollout != nil && j.rollout.awaitsSwitchBack()
+	return isDeployed(j.requested().class.unit, u) && !j.isMixed() && !replacesWait
 }
 
 // putUnit deploys a prepared job and its task jobs.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -22,6 +23,10 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 	if number, version := ds.otherVolumes(j); version != 0 {
 		return Result{}, conflict("a bounce would start deploy %d on the volumes of instance %d, which deploy %d has "+
 			"opened: deploy the version that %s should run, or roll it back", j.rec.Deploy, number, version, j.rec.Key)
+	}
+	if set := j.setVersion(&phase{}); set != reconcile.None && set != j.target().class.version() {
+		return Result{}, conflict("a bounce would give deploy %d traffic beside the blue-green set of deploy %d: "+
+			"deploy the version that %s should run, or roll it back", j.rec.Deploy, set, j.rec.Key)
 	}
 	if op.Message == "" {
 		op.Message = "bounce"

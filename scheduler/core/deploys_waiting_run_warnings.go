@@ -29,7 +29,7 @@ func (c stayCheck) plannedWarnings(admitted *admit.Job) []string {
 	if j := c.jobByKey[admitted.Key()]; j == nil || j.runs.n+j.accepted.n == 0 {
 		return nil
 	}
-	units, err := c.prepare(admitted)
+	units, err := c.prepare(admitted, false)
 	if err != nil || units[0].class == nil {
 		return nil
 	}

@@ -152,7 +152,7 @@ func (o *oneOffs) start(purpose api.OneOff, v *volume, all []*volume, u *admit.U
 	if err != nil {
 		panic(err) // the spec is our own, or has been expanded before
 	}
-	units, _ := o.deploys.prepare(admitted) // fails only for a schedule
+	units, _ := o.deploys.prepare(admitted, false) // fails only for a schedule
 	j := units[0].job
 	j.rec.OneOff, j.rec.Volume = string(purpose), v.rec.Id
 	o.storage.lend(all, spec.Job)

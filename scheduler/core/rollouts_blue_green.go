@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
@@ -13,13 +14,33 @@ import (
 
 func (cl *class) isBlueGreen() bool { return cl.spec.Update.Strategy == api.StrategyBlueGreen }
 
-// classWithTraffic returns the class of the tasks that have served, or else of those that will once they are ready. It is
-// nil unless they have one version.
+// classWithTraffic returns the class of the tasks that have served. Without such tasks, it is that of those that will
+// serve once they are ready, or else the one that the instances remember. It is nil unless they have one version.
 func (j *job) classWithTraffic() *class {
-	if j.hasLiveTask(func(t *task) bool { return t.hasServed() && !t.stopping() }) {
+	getsTraffic := func(t *task) bool { return !t.isWithheld() && !t.stopping() }
+	switch {
+	case j.hasLiveTask(func(t *task) bool { return t.hasServed() && !t.stopping() }):
 		return j.onlyClassOf((*task).hasServed)
+	case j.hasLiveTask(getsTraffic):
+		return j.onlyClassOf(getsTraffic)
 	}
-	return j.onlyClassOf(func(t *task) bool { return !t.isWithheld() })
+	return j.classOf(j.rememberedVersion())
+}
+
+// rememberedVersion returns the version that the instances have served last. It is None unless that is one version,
+// which no completed deploy or rollback has replaced.
+func (j *job) rememberedVersion() (version reconcile.Version) {
+	for rec := range j.instanceRecords {
+		served := reconcile.Version(rec.Served)
+		if served != reconcile.None && version != reconcile.None && served != version {
+			return reconcile.None
+		}
+		version = cmp.Or(version, served)
+	}
+	if version != j.stableVersion() && version <= j.settled().Through {
+		return reconcile.None
+	}
+	return version
 }
 
 // onlyClassOf returns the class of the tasks that match and are not stopping. It is nil unless they have one version.
@@ -57,6 +78,8 @@ func (ro *rollouts) describeSwitch(r *jobRollout, d *description) {
 	isUnregistered := func(t *task) bool {
 		return t.class.version() == next.version() && t.rec.Ready && !t.stopping() && t.upstream != upstreamAdded
 	}
+	isOfOldSet := func(t *task) bool { return t.class.version() == r.fallback().class.version() && !t.stopping() }
+	d.Conditions.LacksOldSet = r.isBlueGreen() && !j.hasLiveTask(isOfOldSet)
 	switch {
 	case !r.isBlueGreen(), !hasBalancer && !isAnnounced:
 	case j.rec.Switching == 0:

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/rollout"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // explainFailure words the failure of a rollout. root is zero if cause says all that is known.
@@ -143,9 +144,13 @@ func (r *jobRollout) explainUnfinished(d *description) (string, api.Diagnosis) {
 }
 
 // describeStopped returns a suffix for the reason of a rollback that has not moved all instances.
-func (j *job) describeStopped() string {
+func (r *jobRollout) describeStopped() string {
+	j := r.job
 	advice := fmt.Sprintf("; `perigee rollback %s` continues the rollback", j.rec.Key)
 	switch cl := j.target().class; {
+	case j.rec.IsWithheld(&record.Task{Deploy: j.rec.Deploy}):
+		advice = fmt.Sprintf("; its set was incomplete, so the traffic has not switched: `perigee rollback %s` tries "+
+			"again, or deploy the old spec with `strategy: rolling` if both sets do not fit", j.rec.Key)
 	case j.hasMovedBackTo(cl):
 	case cl.isStateful():
 		advice += " once its version works on the instances that are down, or else deploy a fix"

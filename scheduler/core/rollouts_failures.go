@@ -81,10 +81,13 @@ func (ro *rollouts) stopDeploy(r *jobRollout, cause string) {
 	case j.isRollingBack():
 		ro.recordConsequence(d, fmt.Sprintf(", and its rollback to deploy %d has stopped", r.rec.Back))
 		cause = fmt.Sprintf("%s; the rollback to deploy %d has stopped: %s", r.rec.Cause, r.rec.Back, cause)
-		cause += j.describeStopped()
+		cause += r.describeStopped()
+		if r.awaitsSwitchBack() && r.rec.InstancesBefore > j.rec.Instances { // its repetition keeps the count
+			ro.restoreInstanceCount(r)
+		}
 	case r.isRollback():
 		ro.recordConsequence(d, ", and is not undone, since it is a rollback")
-		cause += j.describeStopped()
+		cause += r.describeStopped()
 	case r.policy.OnFailure == api.FailureRollsBack && r.fallback() == nil:
 		ro.recordConsequence(d, ", and there is no earlier deploy to return to")
 		cause += "; " + ro.noRollbackReason(d)

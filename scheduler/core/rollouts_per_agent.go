@@ -26,6 +26,9 @@ const (
 
 // prepareInstances sets the instances of a service for a new deploy, and the number that a rollback restores.
 func (ds *deploys) prepareInstances(j *job, d *deploy, rec *record.Rollout) {
+	if back := j.deploy(rec.Back); back != nil && back.class.spec.Autoscale == nil && d.class.spec.Autoscale != nil {
+		rec.InstancesChanged = true // whenever the autoscaler does that
+	}
 	wasPerAgent, spec := j.roster != nil, d.class.spec
 	ds.rosters.update(j)
 	switch back := j.deploy(rec.Back); {

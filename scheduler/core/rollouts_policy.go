@@ -81,11 +81,14 @@ func (r *jobRollout) isUnregistered(instance uint32) bool {
 	return couldServe && r.job.upstreams != nil && t.upstream != upstreamAdded
 }
 
-// inheritedLimit returns 1 if a deploy stops first only for the earlier version, and that can spare one of n instances.
-// The deploy's own spec may spare none, since it expects to start first.
+// inheritedLimit returns 1 if a deploy or its return stops first only for the earlier version, and that can spare one
+// of n instances. The deploy's own spec may spare none, since it expects to start first.
 func (r *jobRollout) inheritedLimit(n int) int {
-	from := r.job.deploy(r.deploy.rec.From)
-	if !r.rec.StopsFirst || from == nil || from.class.spec.Keeps(n) >= n {
+	earlier, stopsFirst := r.job.deploy(r.deploy.rec.From), r.rec.StopsFirst
+	if r.job.isRollingBack() && !stopsFirst {
+		earlier, stopsFirst = r.fallback(), r.fallback().class.spec.Update.StopFirst
+	}
+	if !stopsFirst || earlier == nil || earlier.class.spec.Keeps(n) >= n {
 		return 0
 	}
 	return 1

@@ -123,7 +123,7 @@ func (ro *rollouts) cancelDeploy(r *jobRollout, reason string) {
 	reason += ro.interruptionNote(r)
 	switch from := j.deploy(d.rec.From); {
 	case r.isRollback() && !r.rec.AwaitsResume: // the version that it leaves returns only by name
-		ro.endDeploy(j, d, deployCancelled, reason+j.describeStopped())
+		ro.endDeploy(j, d, deployCancelled, reason+r.describeStopped())
 	case r.fallback() != nil:
 		ro.beginRollback(r, deployCancelled, reason)
 	case r.rec.IsBefore():

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -223,14 +222,13 @@ func (g *liveRollout) waitReason() string {
 		if len(g.slots) == 0 { // only the deploy of a per-agent service waits without instances
 			return cmp.Or(g.job.Uncovered, steps.NoAgents)
 		}
-		return g.describeUnstable()
+		return g.describeUnstable(len(g.slots))
 	case record.RolloutPhase_ROLLOUT_PHASE_RETURNING:
 		if rollout.AwaitsSwitchBack(g.rec, g.job) {
-			ready, size := g.countOldSet()
-			return strings.TrimSuffix(fmt.Sprintf("deploy %d gets no traffic yet, since only %d of %d instances are "+
-				"ready: %s", g.rec.Back, ready, size, g.describeUnstable()), ": ")
+			waits := g.describeUnstable(steps.OldSetSize(g.job, g.rec))
+			return fmt.Sprintf("deploy %d gets the traffic once enough of its instances are ready: %s", g.rec.Back, waits)
 		}
-		return g.describeUnstable()
+		return g.describeUnstable(len(g.slots))
 	case record.RolloutPhase_ROLLOUT_PHASE_BAKING:
 		return fmt.Sprintf("the instances have to stay ready for %s", g.step.Bake)
 	case record.RolloutPhase_ROLLOUT_PHASE_GATE:
@@ -280,10 +278,10 @@ func (g *liveRollout) isRoutine() bool {
 	return false
 }
 
-// describeUnstable reports how many instances are not stable, and why the first of them is waiting.
-func (g *liveRollout) describeUnstable() string {
+// describeUnstable reports how many of the first instances are not stable, and why the first of them is waiting.
+func (g *liveRollout) describeUnstable(size int) string {
 	n, first := 0, -1
-	for i := range g.slots {
+	for i := range size {
 		if !g.isStable(i) {
 			if n++; first < 0 {
 				first = i

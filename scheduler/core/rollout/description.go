@@ -135,6 +135,8 @@ type Conditions struct {
 
 	// NeedsSwitch means that a ServerSet or load balancer has yet to be asked to switch to the new set.
 	NeedsSwitch bool
+	// LacksOldSet means that a blue-green deploy has no task to keep: none runs the version that a rollback restores.
+	LacksOldSet bool
 	// Rejections counts the requests for the deploy's settings that its load balancer has failed.
 	Rejections int
 }

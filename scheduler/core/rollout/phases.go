@@ -177,7 +177,8 @@ func (m *machine) isFinished() bool {
 }
 
 func (m *machine) keepsOldSet() bool {
-	return m.isFinished() && m.Policy.IsBlueGreen(m.rec) && *m.Policy.Keep > 0 && !m.leavesInstances()
+	hasOldSet := m.Policy.IsBlueGreen(m.rec) && !m.Conditions.LacksOldSet
+	return m.isFinished() && hasOldSet && *m.Policy.Keep > 0 && !m.leavesInstances()
 }
 
 func (m *machine) keep() {

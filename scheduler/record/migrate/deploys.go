@@ -62,6 +62,17 @@ func (s *snapshot) dropForeignFailures(j *job) {
 	}
 }
 
+// unsettleReturn lets instances remember the version of a blue-green deploy that had succeeded, and still has the traffic
+// while it is undone.
+func (s *snapshot) unsettleReturn(j *job) {
+	if !j.isRollingBack() || j.rec.ServingOnly == 0 || j.rec.SettledThrough < j.rec.ServingOnly {
+		return
+	}
+	j.rec = proto.CloneOf(j.rec)
+	j.rec.SettledThrough = j.rec.ServingOnly - 1
+	s.store(Write{record.JobKey(j.rec.Key), j.rec})
+}
+
 // isBlueGreen reports whether the job's rollout, which is that of d, starts a whole set beside the old one.
 func (j *job) isBlueGreen(d *deploy) bool {
 	return steps.PolicyOf(d.spec, d.rec, j.rollout).IsBlueGreen(j.rollout)

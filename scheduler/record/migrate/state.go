@@ -43,6 +43,7 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], n
 		s.beginMissingRollout(j)
 		s.upgradeWaits(j)
 		s.dropForeignFailures(j)
+		s.unsettleReturn(j)
 		s.recordOrigins(j)
 		s.sizeTasks(j)
 		s.markRetiredExecutors(j)
