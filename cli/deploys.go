@@ -242,9 +242,9 @@ func printLatestDeploy(o *output, j *api.Job, d, current *api.Deploy) {
 		d.State != api.DeployCancelled && (d.Before == nil || d.Before.State == "succeeded") {
 		exception := ""
 		if j.Spec != nil && j.Spec.IsStateful() {
-			exception = ", except on volumes that a later deploy has opened"
+			exception = ", but volumes that a later deploy has opened stay on that"
 		}
-		o.printf("  new tasks start on deploy %d%s\n", j.Deploy, exception)
+		o.printf("  the job has the spec of deploy %d%s\n", j.Deploy, exception)
 	}
 }
 

@@ -127,6 +127,9 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	return o.show(p, func() {
 		o.printf("%s would return from deploy %d to deploy %d%s: %s\n%s", o.paint(bold, job), p.From, p.To,
 			prefixed(", ", authorAndMessage(target)), english.Count(len(p.Changes), "change"), changesText(o, p.Changes))
+		if len(p.Changes) == 0 && len(p.Secrets) == 0 {
+			o.println("The job already has that spec. The rollback would move the instances that run another, if any.")
+		}
 		for _, secret := range p.Secrets {
 			o.printf("It would use %s.\n", secret.String())
 		}
