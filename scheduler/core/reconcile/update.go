@@ -63,8 +63,10 @@ func (r *reconciler) awaitRoom(in *instance, old *Task) {
 
 // stopForUpdate gives up the current version of an instance before the next one is ready, if that is allowed.
 func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
+	isUnreachable := func(t Task) bool { return t.State == Unreachable }
+	awaitsAgent := isUnreachable(*old) || r.stopsFirst(in) && slices.ContainsFunc(in.Tasks, isUnreachable)
 	// A deploy may skip an agent that is away, whose task then has to be updated when it returns.
-	if old.State == Unreachable && !(r.service.PerAgent && r.canRunNext(in, old)) {
+	if awaitsAgent && !(r.service.PerAgent && r.canRunNext(in, old)) {
 		r.wait(old, Update, ForAgent)
 		return
 	}
