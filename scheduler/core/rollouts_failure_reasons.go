@@ -15,6 +15,10 @@ import (
 // explainFailure words the failure of a rollout. root is zero if cause says all that is known.
 func (ro *rollouts) explainFailure(r *jobRollout, d *description, f rollout.Fail) (cause string, root api.Diagnosis) {
 	j, step, deadline := r.job, d.Step(r.rec), r.policy.Deadline
+	rollback := "the rollback"
+	if j.isRollingBack() { // stopDeploy names it
+		rollback = "it"
+	}
 	switch f.Cause {
 	case rollout.TooManyFailures:
 		return r.describeTooMany(f.Instances[0]), r.diagnoseOutOfRetries()
@@ -52,12 +56,12 @@ func (ro *rollouts) explainFailure(r *jobRollout, d *description, f rollout.Fail
 			"repair or drain such agents, or raise update.failures to skip them",
 			deadline, ro.describeBlocked(j, f.Instances))
 	case rollout.BudgetSpent:
-		cause = "it can skip no more instances within the disruption budget: " + ro.describeSkipped(r, f.Instances)
+		cause = rollback + " can skip no more instances within the disruption budget: " + ro.describeSkipped(r, f.Instances)
 	case rollout.WorksNowhere:
-		cause = "its version has failed on each instance that it has tried: " + ro.describeSkipped(r, f.Instances)
+		cause = rollback + " has failed on each instance that it has tried: " + ro.describeSkipped(r, f.Instances)
 	case rollout.LeftBehind:
 		count := english.Count(len(f.Instances), "instance")
-		cause = "it has skipped " + count + ": " + ro.describeSkipped(r, f.Instances)
+		cause = rollback + " has skipped " + count + ": " + ro.describeSkipped(r, f.Instances)
 	case rollout.HookFailed, rollout.HookLate:
 		panic("core: update.before fails in advanceBefore")
 	}
@@ -155,7 +159,7 @@ func (r *jobRollout) describeStopped() string {
 	case cl.isStateful():
 		advice += " once its version works on the instances that are down, or else deploy a fix"
 	default:
-		advice += ", but first check that its version can start, since no instance has moved to it"
+		advice += ", but first check that its version can start, since none of its new tasks is ready"
 	}
 	return strings.TrimSuffix("; "+j.describeMix(int(j.rec.Instances)), "; ") + advice
 }

@@ -53,7 +53,7 @@ func TestRollback_SkipsAnInstanceThatFailsAndContinuesWhenRepeated(t *testing.T)
 	c.failInstances(60, 0)
 	require.Equal(t, []uint32{2, 3, 3}, c.servedDeploys(frontend))
 	require.Equal(t, deployFailed, c.latestOf(frontend).State)
-	require.Contains(t, c.latestOf(frontend).Reason, "it has skipped 1 instance: instance 0 failed 2 times")
+	require.Contains(t, c.latestOf(frontend).Reason, "the rollback has skipped 1 instance: instance 0 failed 2 times")
 
 	c.crash(c.ready(frontend)[0])
 	require.Equal(t, []uint32{2, 3, 3}, c.servedDeploys(frontend), "it restarts on what it has served")
@@ -87,7 +87,7 @@ func TestRollback_AnInstanceThatWasDownUsesNoBudget(t *testing.T) {
 			c.failInstances(120, 0)
 			require.Len(t, c.ready(frontend), others)
 			require.NotContains(t, c.servedDeploys(frontend), uint32(2))
-			require.Contains(t, c.latestOf(frontend).Reason, "it has skipped 1 instance: instance 0")
+			require.Contains(t, c.latestOf(frontend).Reason, "the rollback has skipped 1 instance: instance 0")
 		})
 	}
 }
@@ -153,6 +153,22 @@ func TestRollback_GoesOnAfterAFailedHookWhateverOnFailureSays(t *testing.T) {
 	c.run(200)
 	require.Equal(t, deployFailed, c.latestOf(frontend).State)
 	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
+}
+
+func TestRollback_ToALaterDeployThatHasFailedLeavesTheStableOneToReturnTo(t *testing.T) {
+	c := newReleased(t, `"instances":2`)
+	c.fails = func(deploy uint32) bool { return deploy >= 3 }
+	for _, op := range []Op{c.service(frontend, 3, `"instances":2`), RollBack{Job: frontend, To: 3}} {
+		c.must(op)
+		c.run(90)
+	}
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	c.must(ScaleJob{Job: frontend, Instances: 3})
+	require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(frontend))
+	c.must(c.service(frontend, 4, `"instances":3`))
+	c.run(90)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(frontend))
 }
 
 func TestRollback_GetsFurtherWithEachRepetition(t *testing.T) {

@@ -164,10 +164,11 @@ func (j *job) stableBefore(d *deploy) uint32 {
 	return stable.rec.Number
 }
 
-// unfinishedRollback returns the last deploy of a rollback that the job has followed since its stable one, or nil.
+// unfinishedRollback returns the last deploy of a rollback that the job has followed since its stable one, or nil. One
+// to a later deploy does not count: it only gives a version that has never succeeded another try.
 func (j *job) unfinishedRollback() *deploy {
 	for d := j.target(); d != nil && d.rec.Number > j.rec.Stable; d = j.deploy(d.rec.From) {
-		if d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK {
+		if d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && d.rec.Of <= j.rec.Stable {
 			return d
 		}
 	}
