@@ -62,13 +62,10 @@ func selection(t *testing.T, depth int) func(sequence) bool {
 	pattern, err := regexp.Compile(*only)
 	require.NoError(t, err)
 	return func(s sequence) bool {
-		if !s.isSampled(depth) {
-			return false
-		}
 		if len(s.moves) > 1 {
-			return *interrupt || !s.moves[len(s.moves)-1].interrupts
+			return s.isSampled(depth)
 		}
-		return pattern.MatchString(s.String()) && hash("shard "+s.String())%n == k-1
+		return s.isSampled(depth) && pattern.MatchString(s.String()) && hash("shard "+s.String())%n == k-1
 	}
 }
 

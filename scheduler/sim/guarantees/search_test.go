@@ -15,7 +15,7 @@ func (s search) explore(action func()) {
 	var disturbed, atRest *snapshot
 	o := s.try(func() {
 		action()
-		if len(s.moves) > 0 {
+		if len(s.moves) > 0 && *interrupt {
 			disturbed = s.branchPoint()
 		}
 		s.settle()

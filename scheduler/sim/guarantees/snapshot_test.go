@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"reflect"
 	"strings"
+	"sync"
 	"unsafe"
 )
 
@@ -63,7 +64,7 @@ func isShared(t reflect.Type) bool {
 func (s *snapshot) walk(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		if !v.IsNil() && !isShared(v.Type().Elem()) {
+		if !v.IsNil() && layoutOf(v.Type()).mayRefer {
 			s.saveRegion(reference{v.UnsafePointer(), v.Type().Elem(), 1})
 		}
 	case reflect.Slice:
@@ -75,19 +76,52 @@ func (s *snapshot) walk(v reflect.Value) {
 	case reflect.Array:
 		s.walkElements(v)
 	case reflect.Struct:
-		for i := range v.NumField() {
+		for _, i := range layoutOf(v.Type()).references {
 			s.walk(v.Field(i))
 		}
 	}
 }
 
 func (s *snapshot) walkElements(v reflect.Value) {
-	if isNumber := v.Type().Elem().Kind() <= reflect.Complex128; isNumber {
+	if !layoutOf(v.Type().Elem()).mayRefer {
 		return
 	}
 	for i := range v.Len() {
 		s.walk(v.Index(i))
 	}
+}
+
+// layout says where the values of a type may refer to something that has to be saved.
+type layout struct {
+	mayRefer   bool
+	references []int // the fields of a struct that may
+}
+
+// layouts maps types to their layouts.
+var layouts sync.Map
+
+func layoutOf(t reflect.Type) *layout {
+	if l, isKnown := layouts.Load(t); isKnown {
+		return l.(*layout)
+	}
+	l := &layout{}
+	switch t.Kind() {
+	case reflect.Pointer:
+		l.mayRefer = !isShared(t.Elem())
+	case reflect.Slice, reflect.Map, reflect.Interface:
+		l.mayRefer = true
+	case reflect.Array:
+		l.mayRefer = layoutOf(t.Elem()).mayRefer
+	case reflect.Struct:
+		for i := range t.NumField() {
+			if layoutOf(t.Field(i).Type).mayRefer {
+				l.references = append(l.references, i)
+			}
+		}
+		l.mayRefer = len(l.references) > 0
+	}
+	layouts.Store(t, l)
+	return l
 }
 
 func (s *snapshot) saveRegion(r reference) {
