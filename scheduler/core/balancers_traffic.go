@@ -34,8 +34,16 @@ func (ro *rollouts) describeTraffic(r *jobRollout, d *description) {
 	}
 }
 
-func (j *job) hasLiveTask(matches func(*task) bool) bool {
-	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, matches) })
+func (j *job) hasLiveTask(matches func(*task) bool) bool { return j.findLiveTask(matches) != nil }
+
+// findLiveTask returns the first task of a service that matches, or nil.
+func (j *job) findLiveTask(matches func(*task) bool) *task {
+	for _, s := range j.slots {
+		if i := slices.IndexFunc(s.live, matches); i >= 0 {
+			return s.live[i]
+		}
+	}
+	return nil
 }
 
 // holdKill reports whether a KILL that is due has to wait, since it would leave the load balancer with nothing. It then

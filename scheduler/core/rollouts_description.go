@@ -148,7 +148,7 @@ func (ro *rollouts) describeStep(r *jobRollout, d *description) {
 			d.wait = ro.waitFor(t)
 		}
 	case j.isRollingBack():
-		ro.describeTraffic(r, d)
+		ro.describeReturnEnd(r, d)
 	default:
 		d.WasScaledByUser = r.wasScaledByUser()
 		ro.describeBake(r, step, &d.Conditions)
@@ -157,6 +157,19 @@ func (ro *rollouts) describeStep(r *jobRollout, d *description) {
 			ro.describeFinish(r, d)
 		}
 	}
+}
+
+// describeReturnEnd adds what still sends requests to another version, now that the instances are back.
+func (ro *rollouts) describeReturnEnd(r *jobRollout, d *description) {
+	j := r.job
+	standsIn := func(t *task) bool {
+		return !j.rec.HasInstance(t.rec.Instance) && t.class.version() != r.goal().version() && ro.serves(t)
+	}
+	if t := j.findLiveTask(standsIn); t != nil && !j.outlastsInstance(t) {
+		d.Blocker, d.Fault, d.wait = rollout.Unconfirmed, d.excusedFault, ro.waitFor(t)
+		return
+	}
+	ro.describeTraffic(r, d)
 }
 
 // describeBake has the executors confirm their tasks once the bake is over.

@@ -45,7 +45,7 @@ func (w *world) hasMissedReturn(t *task) bool {
 }
 
 func (w *world) checkRolledBack(d *deploy) {
-	if w.instancesWith(func(t *task) bool { return t.isAvailable() && t.version != w.target() }) > 0 {
+	if count(w.tasks, func(t *task) bool { return t.isAvailable() && t.version != w.target() }) > 0 {
 		w.fail(violation{5, "a rollback ends while another version serves"})
 	}
 	if d.restoresSize && d.sizeBefore != 0 && hasCount(w) && !w.service.isAutoscaled && w.size() != d.sizeBefore {
