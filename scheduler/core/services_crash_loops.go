@@ -63,7 +63,8 @@ const minRecovery = 60_000
 // noteUnready records that a task is about to stop serving. An instance that serves briefly between two crashes keeps
 // the time of the first.
 func (ts *tasks) noteUnready(t *task) {
-	isFlapping := t.rec.Restarts > 0 && t.rec.UnreadyAt != 0 && ts.now-t.rec.ReadyAt < minRecovery
+	hasJustRecovered := t.rec.Restarts > 0 && t.rec.UnreadyAt != 0 && ts.now-t.rec.ReadyAt < minRecovery
+	isFlapping := hasJustRecovered && t.rec.Successor == 0 // otherwise it makes way for another task
 	if t.rec.Ready && !isFlapping {
 		ts.editTask(t).UnreadyAt = ts.now
 	}
