@@ -98,6 +98,9 @@ func (s *slot) lastOn(version reconcile.Version) *task {
 func (s *slot) previousAttempt(version reconcile.Version) *task {
 	last, live := s.lastOn(version), s.onVersion(version)
 	live = cmp.Or(live, s.presumedLostOn(version))
+	if last != nil && last.stopping() {
+		last = cmp.Or(s.failedAfter(last), last)
+	}
 	if last == nil || live == nil {
 		return last
 	}
@@ -105,6 +108,17 @@ func (s *slot) previousAttempt(version reconcile.Version) *task {
 		return nil
 	}
 	return last
+}
+
+// failedAfter returns a later attempt than a stopped task that has ended by itself while that was draining, or nil.
+func (s *slot) failedAfter(stopped *task) *task {
+	for _, t := range slices.Backward(s.ended) {
+		isLater := t.class.version() == stopped.class.version() && t.rec.Attempt > stopped.rec.Attempt
+		if isLater && !t.stopping() {
+			return t
+		}
+	}
+	return nil
 }
 
 // predecessor returns the live or ended task with the highest attempt, or nil if none of the slot's agent is kept.
