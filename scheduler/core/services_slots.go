@@ -98,7 +98,7 @@ func (s *slot) lastOn(version reconcile.Version) *task {
 func (s *slot) previousAttempt(version reconcile.Version) *task {
 	last, live := s.lastOn(version), s.onVersion(version)
 	live = cmp.Or(live, s.presumedLostOn(version))
-	if last != nil && last.stopping() {
+	if last != nil && (last.stopping() || last.rec.State == taskLost) {
 		last = cmp.Or(s.failedAfter(last), last)
 	}
 	if last == nil || live == nil {
@@ -110,10 +110,10 @@ func (s *slot) previousAttempt(version reconcile.Version) *task {
 	return last
 }
 
-// failedAfter returns a later attempt than a stopped task that has ended by itself while that was draining, or nil.
-func (s *slot) failedAfter(stopped *task) *task {
+// failedAfter returns a replacement of a task that has ended by itself before the task did, or nil.
+func (s *slot) failedAfter(replaced *task) *task {
 	for _, t := range slices.Backward(s.ended) {
-		isLater := t.class.version() == stopped.class.version() && t.rec.Attempt > stopped.rec.Attempt
+		isLater := t.class.version() == replaced.class.version() && t.rec.Attempt > replaced.rec.Attempt
 		if isLater && !t.stopping() {
 			return t
 		}
