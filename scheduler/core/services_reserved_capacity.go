@@ -118,18 +118,23 @@ func (sv *services) updateKept(j *job) {
 	}
 }
 
-// preferDisplaced queues the new tasks of instances that have made way ahead of the deploy's others, which would take
-// their places.
+// preferDisplaced queues the new tasks of instances that have made way ahead of the others of their versions, which
+// would take their places.
 func (sv *services) preferDisplaced(j *job) {
-	var example *task
+	var examples []*task // one of each class
 	isDisplaced := map[placement.Task]bool{}
 	for _, number := range j.displaced {
-		if t := j.slot(number).onVersion(j.target().class.version()); t != nil && t.Queued() && !t.isPinned() {
-			example = t
+		for _, t := range j.slot(number).live {
+			if !t.Queued() || t.isPinned() {
+				continue
+			}
 			isDisplaced[t] = true
+			if !slices.ContainsFunc(examples, func(other *task) bool { return other.class == t.class }) {
+				examples = append(examples, t)
+			}
 		}
 	}
-	if example != nil {
+	for _, example := range examples {
 		sv.placer.Prefer(example, func(t placement.Task) bool { return isDisplaced[t] })
 	}
 }
