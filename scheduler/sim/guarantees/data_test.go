@@ -20,7 +20,9 @@ func (w *world) observeData(d *deploy, rec *record.Deploy) {
 		}
 	case d.State == inProgress && rec.State != superseded && !rec.AwaitsBefore() && !w.isUndoing:
 		hasStopped := rec.State == failed
-		d.keepsData = !d.isRollback() && (w.hasNewData() || hasStopped && w.mayHaveNewData())
+		followsRollback := w.lastSucceeded() != w.lastSuccessful() // which may have left data of the later version
+		mayKeep := hasStopped && (w.mayHaveNewData() || followsRollback)
+		d.keepsData = !d.isRollback() && (w.hasNewData() || mayKeep)
 	}
 }
 

@@ -158,7 +158,10 @@ func (d *deploy) isRollback() bool { return d.Kind == record.DeployKind_DEPLOY_K
 // isGivenUpByRollback reports whether a task has long been unready, and a rollback has no ready task left to replace.
 func (w *world) isGivenUpByRollback(t *task) bool {
 	isRollback := w.latest().State == rollingBack || isDeploying(w) && w.latest().isRollback()
-	isReplaced := func(o *task) bool { return o.version != w.target() || w.latest().isRollback() && !w.latest().owns(o) }
+	isReplaced := func(o *task) bool {
+		isOfLaterDeploy := w.latest().State == rollingBack && o.Deploy > w.job.Deploy
+		return o.version != w.target() || isOfLaterDeploy || w.latest().isRollback() && !w.latest().owns(o)
+	}
 	worksOn := func(o *task) bool { return isReplaced(o) && o.serves }
 	isBroken := !t.wasServing && w.since(t.leftAt) >= unreadyGrace
 	return isRollback && isReplaced(t) && isBroken && !slices.ContainsFunc(w.tasks, worksOn)

@@ -28,7 +28,8 @@ func (w *world) remember() {
 			w.latest().hadRoom[i] = false
 			w.forgetFailuresOfAgent(i)
 		}
-		if !w.phase.isBlueGreen && !w.job.HasInstance(i) && !w.isServed(i) {
+		standsIn := func(t *task) bool { return t.serves || t.hasServed && t.isActive() }
+		if !w.phase.isBlueGreen && !w.job.HasInstance(i) && !w.hasTask(i, standsIn) {
 			in.isAdded = true
 			if !w.service.isPerAgent { // whose instances return with their agents
 				in.lastServed = noVersion
@@ -122,6 +123,7 @@ func (w *world) rememberTask(t *task) {
 		in.lastServed = t.version
 		in.madeWayFor = noVersion
 		in.returnedTo = noVersion
+		in.wasStoppedFirst = false
 		w.latest().wasDown[t.Instance] = false
 		in.isAdded = false
 		in.isAddedByDeploy = false
@@ -130,6 +132,7 @@ func (w *world) rememberTask(t *task) {
 		t.leftAt = w.now
 		t.wasReadyAtStop = t.wasReady && t.isStopping() && t.process.passesCheck()
 	}
+	in.wasStoppedFirst = in.wasStoppedFirst || w.isStoppedFirst(t)
 	givesUpRestart := t.hasProcess() && !t.wasStopping && !w.isServed(t.Instance) && t.isStoppedFor(w.latest())
 	if w.isStoppedFirst(t) || givesUpRestart {
 		in.madeWayFor = w.target()

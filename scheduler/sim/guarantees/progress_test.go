@@ -93,7 +93,8 @@ func (w *world) missingTask(i uint32) *violation {
 		return nil
 	}
 	in := w.instances[i]
-	isVacated := in.madeWayFor != noVersion || in.isAdded || w.latest().beganPaused
+	hasLostSet := w.phase.isBlueGreen && w.latest().isRollingBack() && w.instancesWith((*task).isServing) == 0
+	isVacated := in.madeWayFor != noVersion || in.isAdded || w.latest().beganPaused || hasLostSet
 	awaitsMigration := w.latest().beganPaused && w.rollout.GetPhase() == migrating
 	isCrashLooping := in.crashes[in.lastServed] > 1
 	if w.awaitsItsStep(i) || awaitsMigration {

@@ -63,7 +63,9 @@ func (w *world) checkRollbackOrder(t *task) {
 	}
 	isAhead := func(o *task) bool {
 		isReturning := o.version == t.version && o.isRequested && o.failsCheck() && !o.Proven && !w.isServed(o.Instance)
-		isTouched := w.latest().reached[o.Instance] && o.CreatedAt > w.latest().CreatedAt
+		d := w.latest()
+		hadServed := !d.wasDown[o.Instance] || w.instances[o.Instance].wasStoppedFirst
+		isTouched := d.reached[o.Instance] && o.CreatedAt > d.CreatedAt && hadServed
 		return o.Instance > t.Instance && (isServing(o) || isReturning && isTouched)
 	}
 	if w.instancesWith(isAhead) >= w.batchSize {

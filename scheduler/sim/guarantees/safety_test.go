@@ -58,9 +58,6 @@ func (w *world) isAbandoned(t *task) bool {
 	if d := w.latest(); d.was == inProgress && d.owns(t) && t.serves { // it was ready before its deploy failed
 		return false
 	}
-	if t.hasServed && !w.job.HasInstance(t.Instance) { // it stands in for another instance, or is a leftover
-		return false
-	}
 	in := w.instances[t.Instance]
 	mayFindItsData := t.version == in.lastLaunched || t.version == w.lastSucceeded() // despite a stopped rollback
 	hasOpenedVolumes := w.service.hasVolumes && mayFindItsData

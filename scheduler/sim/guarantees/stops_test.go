@@ -163,7 +163,8 @@ func (w *world) checkCause(t *task) {
 // checkInterruptedRestart checks the stop of a task that was about to bring its instance back.
 func (w *world) checkInterruptedRestart(t *task) {
 	isInterrupted := !t.hasServed && w.isSound(t) && t.isStoppedFor(w.latest()) && !w.isServed(t.Instance)
-	if isInterrupted && !w.stopsFirst() && w.maxUnavailable() == 0 {
+	isAbandoned := func(o *task) bool { return o.hasServed && w.isGivenUpByRollback(o) }
+	if isInterrupted && !w.stopsFirst() && w.maxUnavailable() == 0 && !w.hasTask(t.Instance, isAbandoned) {
 		w.fail(violation{2, "a deploy stops a restarting task despite max_unavailable: 0"})
 	}
 }

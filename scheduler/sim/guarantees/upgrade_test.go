@@ -58,6 +58,9 @@ func (w *world) forgetInstances() {
 	for i := range w.wanted {
 		in := &w.instances[i]
 		in.readyOn = cmp.Or(in.readyOn, served[i])
+		if w.latest().isStoppedRollback() { // its tasks do not show that it was scaled away in between
+			in.lastServed = cmp.Or(in.lastServed, served[i])
+		}
 		hasDroppedTasks := in.lastEnded != nil && in.lastEnded.Attempt > endedTasksKept
 		in.wasMoved = in.wasMoved || hasDroppedTasks
 	}

@@ -146,6 +146,8 @@ func (w *world) overdueFailure() *violation {
 	}
 	hasRetries := func(t *task) bool {
 		canStart := t.isPlaced() || w.hasSpareCapacity(t.Instance)
+		keepsOldBackoff := w.latest().failuresOfGone > 0 && t.NotBefore > w.now.UnixMilli() // its agent has returned
+		canStart = canStart && !keepsOldBackoff
 		return w.latest().owns(t) && w.isCrashing(t) && canStart && !w.isGivenUp(t.Instance) &&
 			!w.mayWait(t.Instance)
 	}
@@ -184,6 +186,9 @@ func (w *world) awaitedInstances(v version, replacesNoTask bool) (n int) {
 		in := &w.instances[i]
 		isStarved := !w.isServed(i) && (!w.hasSpareCapacity(i) || w.isStarved(i))
 		if w.hasTask(i, runs(v)) || replacesNoTask && w.isUntouchedBySpec(i) || isStarved && w.isOptional(i) {
+			continue
+		}
+		if w.service.isPerAgent && w.latest().isRollback() && !w.isServed(i) && !w.hasCapacity(i) { // its agent is full
 			continue
 		}
 		awaitsOffer := w.service.isPerAgent && in.home != nil && w.since(in.home.repairedAt) < time.Second

@@ -127,6 +127,7 @@ type instance struct {
 	returnedTo   version   // what a rollback has given it as its only task, until one serves
 	servedSince  time.Time // zero while it has no endpoint
 
+	wasStoppedFirst bool // its last task that served, and no other has since
 	wasMoved        bool // its last stop before a ready replacement was for a drain or restart
 	isAdded         bool // and has not served since
 	isAddedByDeploy bool // likewise
