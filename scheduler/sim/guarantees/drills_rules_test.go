@@ -25,6 +25,12 @@ var deadlineDrills = []drill{
 		deployStuck, lasts(2*deadline), heal(1), serve(v2, v2, v1), (*world).pulse, endsAs(succeeded))}},
 	{"it stands without a leader", allKinds, phase{script: script(
 		deployStuck, wait(deadline/2), loseLeaderFor(2*deadline), failsAfter(deadline/2+time.Minute))}},
+	{"a failover gives back at most a tenth", ordinaryKinds, phase{script: script(
+		deployStuck, wait(deadline*2/5), (*world).elect, failsAfter(deadline*3/5))}},
+	{"half a minute is left after a stop", ordinaryKinds, phase{script: script(pauseJustBeforeDeadline)}},
+	{"Mesos has a fifth longer to judge an agent", with("slow-ping", ordinaryKinds...),
+		phase{update: fields{"deadline": "8m"}, script: script(mayFail, deployLastStuck, hit(0, v2, cutPower), heal(2),
+			lasts(8*time.Minute+45*time.Second), endsAs(rolledBack))}},
 	{"it stands for a lost machine", []string{"volumes/full", "stop-first:never-replace/full"}, phase{script: script(
 		hit(0, v1, cutPower), deploySecond, lasts(3*deadline), (*world).repairCluster, endsAs(succeeded))}},
 	{"it stands for the first machine that a new task loses", []string{"stop-first:never-replace/full"},
@@ -130,6 +136,17 @@ func scaleIntoStuck(w *world) {
 	w.expect(w.job.Scale.State == inProgress, "the scale waits")
 	w.run(2 * margin)
 	w.expect(w.job.Scale.State == failed, "the scale fails at its deadline")
+}
+
+func pauseJustBeforeDeadline(w *world) {
+	deployWith(staysUnready, 0)(w)
+	w.run(deadline - 10*time.Second)
+	pauseDeploy(w)
+	w.run(margin)
+	resumeDeploy(w)
+	lasts(25 * time.Second)(w)
+	w.run(10 * time.Second)
+	w.expect(w.latest().isUndone, "the deploy fails after 30s")
 }
 
 func loseLeaderFor(d time.Duration) func(*world) {
