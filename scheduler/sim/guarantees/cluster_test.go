@@ -37,6 +37,7 @@ type agent struct {
 	breakage
 	wasUsed    bool // a task of the service has been placed there
 	host       string
+	id         string // under which it has last got such a task
 	records    map[string][]byte
 	hasImage   [maxVersions]bool
 	repairedAt time.Time // or added

@@ -100,10 +100,14 @@ func (w *world) observeTask(rec *record.Task) {
 			w.instances[t.Instance].starvedFor = t.version
 		}
 		t.isRequested = w.rollout != nil && t.version == w.target()
+		if own := find(w.agents, func(a *agent) bool { return t.Pin != "" && a.id == t.Pin }); own != nil {
+			w.instances[t.Instance].home = own // the number may have been another agent's
+		}
 	}
 	if t.agent == nil && t.Host != "" {
 		t.agent = w.agent(t.Host)
 		t.agent.wasUsed = true
+		t.agent.id = t.Agent
 		w.observeOverlap(t)
 	}
 	if t.agent != nil && t.process == nil && (t.isUnreachable() || t.State == record.TaskState_TASK_STATE_LOST) {

@@ -174,7 +174,11 @@ func (w *world) leftover(t *task) *violation {
 }
 
 func (w *world) stalledDeploy() *violation {
-	holdsUp := func(t *task) bool { return w.isInTheWay(t) || w.awaitsReturn(t.Instance) }
+	lowersCount := w.latest().sizeBefore > w.file.instances
+	holdsUp := func(t *task) bool {
+		mayBeItsSurplus := lowersCount && t.isCutOff() && !w.job.HasInstance(t.Instance)
+		return w.isInTheWay(t) || w.awaitsReturn(t.Instance) || mayBeItsSurplus
+	}
 	mayWait := isSuspended(w.rollout) || w.job.Paused || slices.ContainsFunc(w.tasks, holdsUp)
 	if w.rollout == nil || mayWait || !w.isTolerable(w.target()) || !w.deployFits() {
 		return nil

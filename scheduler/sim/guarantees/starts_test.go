@@ -139,7 +139,8 @@ func (w *world) checkSurge(t *task) {
 func (w *world) isSurging(t *task) bool {
 	isOld := func(o *task) bool {
 		isRedeployed := isDeploying(w) && w.latest().owns(t) && !w.latest().owns(o)
-		return (o.version != t.version || isRedeployed) && o.isActive()
+		isSkipped := w.service.isPerAgent && o.isUnreachable()
+		return (o.version != t.version || isRedeployed) && o.isActive() && !isSkipped
 	}
 	return t.version == w.target() && t.isActive() && w.hasTask(t.Instance, isOld) && !w.isTolerated(t.Instance)
 }
