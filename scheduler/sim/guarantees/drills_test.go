@@ -35,7 +35,9 @@ func with(variation string, settings ...string) (all []string) {
 }
 
 func TestDrills(t *testing.T) {
-	for _, d := range slices.Concat(deadlineDrills, stepDrills, rollbackDrills, restartDrills) {
+	drills := slices.Concat(deadlineDrills, marginDrills, stepDrills, conditionDrills, rollbackDrills, verdictDrills,
+		restartDrills)
+	for _, d := range drills {
 		for _, name := range d.settings {
 			t.Run(d.name+"/"+name, func(t *testing.T) {
 				t.Parallel()
