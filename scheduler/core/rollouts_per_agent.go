@@ -152,6 +152,9 @@ func (ro *rollouts) coverageNote(r *jobRollout) string {
 		return ""
 	}
 	slices.Sort(missing)
+	if !j.isPerAgent() {
+		return "some instances were skipped, as update.failures allows: " + ro.describeSkipped(r, missing)
+	}
 	return "some agents were skipped, as update.failures allows: " + ro.describeBlocked(j, missing)
 }
 
