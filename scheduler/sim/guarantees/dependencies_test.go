@@ -219,7 +219,8 @@ func (w *world) checkRestartBatch(t *task) {
 func (w *world) awaitsRestartBatch(t *task) bool {
 	isRestarting := func(o *task) bool {
 		in := w.instances[o.Instance]
-		return in.madeWayFor != noVersion && o.version == in.lastServed && !w.isServed(o.Instance) && !o.isCutOff()
+		isItsOwn := o.version == in.lastServed || o.isStopping()
+		return in.madeWayFor != noVersion && isItsOwn && !w.isServed(o.Instance) && !o.isCutOff()
 	}
 	isLimited := w.service.isPerAgent && t.serves && !t.agent.isDrained
 	return isLimited && w.instancesWith(isRestarting) >= max(w.maxUnavailable(), 1)

@@ -74,7 +74,7 @@ func (w *world) expectedVersion(t *task) version {
 
 // checkPredecessor checks a new task against another one of its instance.
 func (w *world) checkPredecessor(t, old *task) {
-	hadRollout := w.rollout != nil || w.latest().was == rollingBack // a step may start a task, and then stop the rollback
+	hadRollout := w.rollout != nil || w.latest().isRollingBack() // a step may start a task, and then end the rollback
 	mayMixDeploys := hadRollout || w.latest().hasLeftInstances()
 	isRestart := old.version == t.version && (old.Deploy == t.Deploy || !mayMixDeploys)
 	hasThird := w.hasTask(t.Instance, func(o *task) bool { return o != t && o != old })

@@ -191,11 +191,13 @@ func (w *world) awaitedInstances(v version, replacesNoTask bool) (n int) {
 		if w.hasTask(i, runs(v)) || replacesNoTask && w.isUntouchedBySpec(i) || isStarved && w.isOptional(i) {
 			continue
 		}
-		if w.service.isPerAgent && w.latest().isRollback() && !w.isServed(i) && !w.hasCapacity(i) { // its agent is full
+		lacksAgent := !w.hasCapacity(i) || in.home != nil && w.since(in.home.repairedAt) < quietTime
+		if w.service.isPerAgent && w.latest().isRollback() && !w.isServed(i) && lacksAgent {
 			continue
 		}
 		awaitsOffer := w.service.isPerAgent && in.home != nil && w.since(in.home.repairedAt) < time.Second
-		if spare > 0 && (w.isTolerated(i) || awaitsOffer || replacesNoTask && in.crashes[v] > 0) {
+		isSkipped := w.latest().isRollback() && w.mayHaveSkipped(w.latest()) && !w.isServed(i)
+		if spare > 0 && (w.isTolerated(i) || awaitsOffer || isSkipped || replacesNoTask && in.crashes[v] > 0) {
 			spare--
 		} else {
 			n++
