@@ -47,3 +47,23 @@ func TestDeploy_BlueGreenSwitchesAtomically(t *testing.T) {
 		require.Len(t, deploysOf(set), 1, "instances of both sets serve at the same time")
 	}
 }
+
+func TestRollback_BlueGreenCompletesTheOldSetFirst(t *testing.T) {
+	w := e2e.Begin(t)
+	job := w.JobName("shop")
+	w.Must("deploy", w.JobFile("shop", e2e.SleeperVersion("v1", "{strategy: blue-green, deadline: 60s}")))
+	first, _ := w.LiveTasks(job)
+	s := w.WatchEndpoints(job)
+	w.Must("deploy", w.JobFile("shop", e2e.SleeperVersion("v2", "{strategy: blue-green, keep: 1h, deadline: 60s}")))
+	w.Must("kill", first[0])
+
+	w.Must("rollback", job, "--yes")
+	w.AwaitDeployEnd(job, 2, api.DeployRolledBack)
+	s.Await(w, "the old set serves again", func(now []api.Endpoint) bool {
+		return slices.Equal(deploysOf(now), []uint32{1}) && now[0].Task != first[0]
+	})
+	for _, set := range s.Sets() {
+		require.Len(t, set, 4, "not a whole set serves")
+		require.Len(t, deploysOf(set), 1, "instances of both sets serve at the same time")
+	}
+}
