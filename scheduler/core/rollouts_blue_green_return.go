@@ -21,7 +21,7 @@ func (r *jobRollout) allowsOldSet() bool {
 	return !old.PerAgent && !old.Update.StopFirst
 }
 
-// returnFromKeeping begins the return of a deploy whose set has the traffic. That switches back in this entry if it can.
+// returnFromKeeping begins the return of a deploy whose set has the traffic. If it can, it switches in this entry.
 func (ro *rollouts) returnFromKeeping(r *jobRollout) {
 	if r.allowsOldSet() || ro.canSwitchBack(r) {
 		ro.advance(r)
@@ -43,8 +43,8 @@ func (ro *rollouts) returnBeforeSwitch(r *jobRollout) {
 	ro.withholdOldSet(r)
 }
 
-// withholdOldSet makes a blue-green deploy return as a set, if a third version has the traffic. That is so if the deploy
-// has replaced a rollback before its switch.
+// withholdOldSet makes a blue-green deploy return as a set, if a third version has the traffic. That is so if the
+// deploy has replaced a rollback before its switch.
 func (ro *rollouts) withholdOldSet(r *jobRollout) {
 	if !r.isBlueGreen() || !r.allowsOldSet() {
 		return

@@ -56,7 +56,8 @@ func (ro *rollouts) explainFailure(r *jobRollout, d *description, f rollout.Fail
 			"repair or drain such agents, or raise update.failures to skip them",
 			deadline, ro.describeBlocked(j, f.Instances))
 	case rollout.BudgetSpent:
-		cause = rollback + " can skip no more instances within the disruption budget: " + ro.describeSkipped(r, f.Instances)
+		cause = rollback + " can skip no more instances within the disruption budget: " +
+			ro.describeSkipped(r, f.Instances)
 	case rollout.WorksNowhere:
 		cause = rollback + " has failed on each instance that it has tried: " + ro.describeSkipped(r, f.Instances)
 	case rollout.LeftBehind:

@@ -39,7 +39,8 @@ func (ro *rollouts) phaseOf(j *job) phase {
 	case r.rec.Phase == phaseKeeping:
 		return phase{instances: n, serving: r.deploy.class, withheld: r.fallback().class}
 	case r.awaitsSwitchBack():
-		return phase{instances: n, serving: j.classWithTraffic(), withheld: r.fallback().class, withheldSize: r.oldSetSize()}
+		return phase{instances: n, serving: j.classWithTraffic(),
+			withheld: r.fallback().class, withheldSize: r.oldSetSize()}
 	case r.awaitsServerSetBack():
 		return phase{instances: n, serving: cmp.Or(j.classWithTraffic(), r.fallback().class),
 			withheld: j.onlyClassOf((*task).isWithheld), keepsWithheld: true}

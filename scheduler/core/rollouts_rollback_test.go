@@ -148,7 +148,8 @@ func TestRollback_GoesOnAfterAFailedHookWhateverOnFailureSays(t *testing.T) {
 	c := newReleased(t, `"instances":2`)
 	c.must(PauseJob{Job: frontend})
 	c.must(RollBack{Job: frontend})
-	c.must(c.service(frontend, 3, `"instances":2,"update":{"on_failure":"stop","before":{"command":"m"},"deadline":"1m"}`))
+	const update = `"update":{"on_failure":"stop","before":{"command":"m"},"deadline":"1m"}`
+	c.must(c.service(frontend, 3, `"instances":2`, update))
 	c.must(ResumeJob{Job: frontend})
 	c.run(200)
 	require.Equal(t, deployFailed, c.latestOf(frontend).State)

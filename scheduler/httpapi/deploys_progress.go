@@ -225,8 +225,8 @@ func (g *liveRollout) waitReason() string {
 		return g.describeUnstable(len(g.slots))
 	case record.RolloutPhase_ROLLOUT_PHASE_RETURNING:
 		if rollout.AwaitsSwitchBack(g.rec, g.job) {
-			waits := g.describeUnstable(steps.OldSetSize(g.job, g.rec))
-			return fmt.Sprintf("deploy %d gets the traffic once enough of its instances are ready: %s", g.rec.Back, waits)
+			return fmt.Sprintf("deploy %d gets the traffic once enough of its instances are ready: %s",
+				g.rec.Back, g.describeUnstable(steps.OldSetSize(g.job, g.rec)))
 		}
 		return g.describeUnstable(len(g.slots))
 	case record.RolloutPhase_ROLLOUT_PHASE_BAKING:

@@ -62,8 +62,8 @@ func (s *snapshot) dropForeignFailures(j *job) {
 	}
 }
 
-// unsettleReturn lets instances remember the version of a blue-green deploy that had succeeded, and still has the traffic
-// while it is undone.
+// unsettleReturn lets instances remember the version of a blue-green deploy that had succeeded, and still has the
+// traffic while it is undone.
 func (s *snapshot) unsettleReturn(j *job) {
 	if !j.isRollingBack() || j.rec.ServingOnly == 0 || j.rec.SettledThrough < j.rec.ServingOnly {
 		return

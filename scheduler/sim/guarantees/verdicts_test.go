@@ -57,7 +57,7 @@ func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 	hasTooManyFailures := w.failedInstances() > w.tolerated || needsOne && w.failedInstances() > 0
 	hasTooManyFailures = hasTooManyFailures || d.mayHaveSkipped
 	hasRoom := func(i uint32) bool { return w.isServed(i) || w.hasCapacity(i) }
-	hasOnlyFullAgents := w.service.isPerAgent && d.isRollback() && !slices.ContainsFunc(slices.Collect(w.wanted), hasRoom)
+	hasOnlyFullAgents := w.service.isPerAgent && d.isRollback() && count(slices.Collect(w.wanted), hasRoom) == 0
 	hasTooManyFailures = hasTooManyFailures || hasOnlyFullAgents
 	if !hasTooManyFailures && !w.exceedsStepFailures(previous) && !w.mayFail[d.version] && !w.mayTimeOut(d) {
 		w.fail(violation{4, "a deploy fails through no fault of its version"})
