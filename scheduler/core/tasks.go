@@ -311,14 +311,3 @@ func (ts *tasks) recordAPIURLs(op ReportAPIURLs) {
 		}
 	}
 }
-
-// treatAsStarting makes a task wait for its routers again, as if it had never served.
-func (ts *tasks) treatAsStarting(t *task) {
-	rec := ts.editTask(t)
-	if rec.Ready {
-		rec.Ready, rec.Proven = false, true
-		rec.EditWaits().ProvenAt = ts.now
-		ts.timers.add(timer{at: ts.now + 1, kind: timerReady, task: t})
-	}
-	rec.ReadyAt = 0
-}
