@@ -26,6 +26,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		keeping   = record.RolloutPhase_ROLLOUT_PHASE_KEEPING
 		returning = record.RolloutPhase_ROLLOUT_PHASE_RETURNING
 	)
+	const servingSet = 3
 	byAnn := func(r *record.Rollout) {
 		r.Pause, r.PauseReason = record.RolloutPause_ROLLOUT_PAUSE_BY_PERSON, "by ann: lunch"
 	}
@@ -80,6 +81,9 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"returns", returning, false, nil, report{
 			waits: "instance 0 has not been rolled out yet", deadline: 10*minute + second,
 		}},
+		{"returns, its old set has no traffic yet", returning, false, func(r *record.Rollout) { r.Deploy = servingSet },
+			report{deadline: 10*minute + second, waits: "deploy 1 gets the traffic once enough of its instances are " +
+				"ready: instance 0 has not been rolled out yet"}},
 		{"returns, its job is paused", returning, true, nil, report{held: api.HeldByJob, waits: "the job is paused"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -90,6 +94,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 						Checks: &api.Checks{Gate: &api.Gate{URL: "http://gate",
 							Deadline: api.Duration(3 * time.Minute)}}}}}}).WithDefaults()
 			rec := &record.Rollout{
+				Deploy:     2,
 				Phase:      test.phase,
 				Back:       1,
 				StepAt:     second,
@@ -103,7 +108,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 			}
 			d := &record.Deploy{Number: 2, From: 1, Reason: "to be rolled out when the job is resumed"}
 			g := &liveRollout{v: &engine.View{Leads: true, Observed: &core.Observed{Subscribed: true}},
-				job: &record.Job{Instances: 1, Paused: test.paused},
+				job: &record.Job{Instances: 1, Paused: test.paused, ServingOnly: servingSet},
 				rec: rec, policy: steps.PolicyOf(&spec, d, rec), gen: 2, rollbackGen: 1, slots: make([]slot, 1)}
 			g.step = g.policy.Step(0, 1)
 			g.phase = test.phase
