@@ -28,7 +28,7 @@ func (j *job) classWithTraffic() *class {
 }
 
 // rememberedVersion returns the version that the instances have served last. It is None unless that is one version,
-// which no completed deploy or rollback has replaced.
+// and either the stable one, or one that a deploy or rollback has left with the traffic.
 func (j *job) rememberedVersion() (version reconcile.Version) {
 	for rec := range j.instanceRecords {
 		served := reconcile.Version(rec.Served)
@@ -37,7 +37,9 @@ func (j *job) rememberedVersion() (version reconcile.Version) {
 		}
 		version = cmp.Or(version, served)
 	}
-	if version != j.stableVersion() && version <= j.settled().Through {
+	hasHeldTraffic := j.rec.Deploy != j.rec.Stable || j.hasFailedRollback() || j.hasWithheldSet()
+	isReplaced := version <= j.settled().Through || !hasHeldTraffic
+	if version != j.stableVersion() && isReplaced {
 		return reconcile.None
 	}
 	return version
