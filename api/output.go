@@ -19,6 +19,10 @@ const (
 	MaxUploadBatch = 100
 )
 
+// ReasonOutputsLost is the reason of a run's task that has failed because its outputs were not uploaded, although its
+// command succeeded.
+const ReasonOutputsLost = "OUTPUTS_LOST"
+
 // Outputs are the files that a task has uploaded.
 type Outputs struct {
 	Task       string    `json:"task"`        // ID of the task

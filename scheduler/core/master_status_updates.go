@@ -295,6 +295,10 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	firstLine = strings.TrimRight(firstLine, ": ")
 	message := u.Message
 	switch {
+	case to == taskFinished && t.owesOutputs() && len(u.UUID) == 0: // awaitsReason has given up
+		m.markOutputsUnconfirmed(t)
+		m.editTask(t).Outcome = nil
+		message = "its agent has not delivered the result of the upload"
 	case to == taskFinished:
 	case exited && t.usesCachedExecutor:
 		m.placer.SetProgram(rec.Agent, "")
@@ -384,28 +388,29 @@ func (m *master) skippedCleanup(t *task) string {
 // ms.
 const reasonWait = 60_000
 
-// valuesWait is the same for an update with values, whose loss would change the result of a workflow. It exceeds the
-// ten minutes after which an agent resends an update at the latest.
-const valuesWait = 11 * 60_000
+// resultWait is the same for an update with values or the result of an upload, whose loss would change the result of a
+// run. It exceeds the ten minutes after which an agent resends an update at the latest.
+const resultWait = 11 * 60_000
 
 // awaitsReason reports whether to ignore a terminal update that lacks the reason, the task's output values for its
-// workflow, or its earlier states. Mesos remembers such a task until the agent's own update is acknowledged, so that
-// one should follow with the details. If it does not arrive in time, the next incomplete update ends the task.
+// workflow, the result of its upload, or its earlier states. Mesos remembers such a task until the agent's own update
+// is acknowledged, so that one should follow with the details. If it does not arrive in time, the next incomplete
+// update ends the task.
 func (m *master) awaitsReason(t *task, to record.TaskState, u *Update) bool {
 	isUnexpected := (to == taskFailed || to == taskKilled) && !t.stopping()
 	mayPrecedeStop := to == taskFailed && t.run != nil
 	lacksReason := (isUnexpected || mayPrecedeStop) && Causes[u.Reason].By == ByUnknown
-	lacksValues := to == taskFinished && t.run != nil && t.run.rec.Parent != nil
+	lacksResult := to == taskFinished && t.run != nil && (t.run.rec.Parent != nil || t.owesOutputs())
 	lacksStates := t.mayHaveCoalesced() && (to == taskFinished || u.State == MesosFailed)
-	if len(u.UUID) > 0 || !lacksReason && !lacksValues && !lacksStates {
+	if len(u.UUID) > 0 || !lacksReason && !lacksResult && !lacksStates {
 		return false
 	}
 	if t.endReportedAt == 0 {
 		t.endReportedAt = m.now
 	}
 	wait := int64(reasonWait)
-	if lacksValues {
-		wait = valuesWait
+	if lacksResult {
+		wait = resultWait
 	}
 	return m.now < m.afterStall(m.countsFrom(t.endReportedAt)+wait)
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -149,6 +150,10 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	}
 	if rec.Outcome != nil {
 		state, message, reason = ts.applyOutcome(t, state, message, reason)
+	}
+	if state == taskFinished && t.owesOutputs() && rec.NoOutputs > 0 {
+		state, message, reason = taskFailed, lostOutputsMessage(message), api.ReasonOutputsLost
+		rec.Fault = noFault
 	}
 	ts.noteUnready(t)
 	rec.EndedAt, rec.Ready, rec.Proven, rec.Withdrawn, rec.UpdateUuid = ts.now, false, false, true, nil

@@ -56,7 +56,7 @@ func (ts *tasks) applyOutcome(
 		rec.Outcome = nil
 		return state, outcome.Message, reason
 	}
-	rec.NoOutputs = uint32(len(t.class.spec.Outputs))
+	ts.markOutputsUnconfirmed(t)
 	if state == taskFailed && reason == reasonMemory && rec.ExitCode == exitKilled {
 		return state, message, reason // only Mesos knows why the command was killed
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
-	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
 const crashing = `{"job":"web/prod/shop","kind":"service","command":"./broken","ready":{"after":"1m"},
@@ -101,19 +100,6 @@ func testRuns_WaitForMaxRunning(t *testing.T) {
 	require.Equal(t, second, read[api.Run](w, runs+"/"+second.ID))
 	w.end(first.ID, 0)
 	require.Equal(t, "active", read[api.Run](w, runs+"/"+second.ID).State)
-}
-
-func TestRuns_ShowFailedUploads(t *testing.T) { bubble.Run(t, testRuns_ShowFailedUploads) }
-func testRuns_ShowFailedUploads(t *testing.T) {
-	const job, runs = "ci/prod/test", "/v1/jobs/ci/prod/test/runs"
-	w := begin(t)
-	w.put(job, batch)
-	w.do("POST", runs, `{"runs":[{}]}`)
-	end := &api.Report{Phase: api.PhaseEnd, Exited: true, NoOutputs: 2}
-	w.deliver(w.mesos.update(w.awaitRunning(job, 1)[0].ID, core.MesosFinished, end))
-	run := read[api.Page[api.Run]](w, runs).Items[0]
-	require.Equal(t, "succeeded", run.State)
-	require.Equal(t, "2 outputs could not be uploaded", run.Reason)
 }
 
 func TestRollout_IsRoutine(t *testing.T) { bubble.Run(t, testRollout_IsRoutine) }

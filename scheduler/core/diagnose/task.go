@@ -56,6 +56,10 @@ func OfEnded(t *record.Task) api.Diagnosis {
 		return api.Diagnosis{Cause: "The command exited with status 0, but a service must keep running.",
 			NextStep: "Keep the command in the foreground, or make the job a batch or cron job.",
 			Command:  logsCommand(t)}
+	case t.Reason == api.ReasonOutputsLost:
+		return api.Diagnosis{Cause: "The command succeeded, but its outputs were not uploaded.",
+			NextStep: "Fix the cause in the task's message, and run the job again if its command is safe to repeat.",
+			Command:  showCommand(t)}
 	case t.Reason == reasonMemory:
 		return api.Diagnosis{Cause: "The task ran out of memory" + describeLimit(t.Memory) + ".",
 			NextStep: "Give the task more memory, or make it use less.", Command: showCommand(t)}
