@@ -93,6 +93,9 @@ func (rn *runs) handleTaskEnd(t *task) {
 	isWorkflowReplaced := r.parent != nil && r.parent.rec.Replaced
 	isReplaced := rec.Cancel && (rec.Replaced || isWorkflowReplaced)
 	switch {
+	case t.hasLostOutputs(): // a retry would repeat a command that has succeeded
+		rec.Failures++
+		rn.endRun(r, runFailed, t.rec.Message)
 	case t.rec.State == taskFinished:
 		if rec.StaleValues {
 			rec.Values, rec.StaleValues = nil, false
