@@ -225,10 +225,15 @@ func HasUnfinishedTeardown(w *record.Run, d *record.Deploy) bool {
 // results of the runs' tasks are gone. The first leader stops the tasks, and runs the teardowns.
 func (b *restoreWriter) cancelWorkflows(runs map[string]*record.Run, deploys map[string]*record.Deploy) {
 	for _, key := range slices.Sorted(maps.Keys(runs)) {
-		if w := runs[key]; !w.Cancel && HasUnfinishedTeardown(w, deploys[record.DeployKey(w.Job, w.Deploy)]) {
-			next := proto.CloneOf(w)
-			next.Cancel, next.Restored, next.Reason = true, true, restoredReason
-			b.put(key, next)
+		w := runs[key]
+		d := deploys[record.DeployKey(w.Job, w.Deploy)]
+		if w.IsStopping() || !HasUnfinishedTeardown(w, d) {
+			continue
 		}
+		spec, _ := api.ParseSpec(d.Spec) // HasUnfinishedTeardown has parsed it
+		next := proto.CloneOf(w)
+		next.Stop, next.Reason = flow.StopRestored, restoredReason
+		next.Resolved = flow.NewGraph(spec).WithTeardownsOutstanding(w)
+		b.put(key, next)
 	}
 }

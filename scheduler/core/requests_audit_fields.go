@@ -33,7 +33,7 @@ func taskFields(rec *record.Task) []auditField {
 
 func runFields(rec *record.Run) []auditField {
 	return []auditField{
-		{"state", record.StateName(rec.State)}, {"cancelled", rec.Cancel || rec.State == runCancelled},
+		{"state", record.StateName(rec.State)}, {"cancelled", rec.IsStopping() || rec.State == runCancelled},
 		{"reason", truncateAudit(rec.Reason)},
 	}
 }

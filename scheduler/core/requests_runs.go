@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -190,14 +191,14 @@ func (rn *runs) cancelOnRequest(r *run, skipTeardowns bool) (Result, *Error) {
 		return Result{}, conflict("run %s is the teardown %s of %s, and stopping it may leave resources behind: "+
 			"`perigee workflow cancel %[3]s/%[4]s --skip-teardowns` stops it anyway", r.rec.Id, p.Task, p.Job, p.Run)
 	}
+	stop := flow.StopCancelled
 	if skipTeardowns && r.workflow != nil {
-		rn.editRun(r).SkipTeardowns = true
-		rn.wakeWorkflow(r)
+		stop = flow.StopTeardownsToo
 	}
 	if r.task != nil {
 		rn.tasks.expediteKill(r.task)
 	}
-	rn.cancelRun(r, "cancelled by "+rn.actor)
+	rn.stopRun(r, stop, "cancelled by "+rn.actor)
 	return Result{Job: r.rec.Job, Revision: r.job.rec.Revision, Runs: []string{r.rec.Id}, Changed: true,
 		Warnings: r.cancelWarnings()}, nil
 }

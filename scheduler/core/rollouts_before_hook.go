@@ -274,7 +274,7 @@ func (ro *rollouts) cancelBefore(r *jobRollout, reason string) {
 	}
 	before := ro.editDeploy(r.deploy).Before
 	before.State = runCancelled
-	if run := ro.beforeRunOf(r); run != nil && !run.rec.Cancel {
+	if run := ro.beforeRunOf(r); run != nil && !run.rec.IsStopping() {
 		task := run.rec.Task
 		if run.rec.StartedAt == 0 && run.task != nil && !run.task.launched() {
 			task = "" // there is no log to point to

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -86,12 +87,12 @@ func (rn *runs) handleTaskEnd(t *task) {
 	isBefore := r.awaitingRollout() != nil
 	wasLaunched := t.rec.Agent != ""
 	if wasLaunched && rec.Parent.GetHasTeardowns() {
-		rec.Launched = true
+		rec.Reach = max(rec.Reach, flow.Launched)
 	}
 	// A user who cancels a run has dismissed its result. Nobody has for a replaced run, or for a task of a workflow.
-	isStoppedUnattended := rec.Cancel && (rec.Replaced || rec.Parent != nil)
-	isWorkflowReplaced := r.parent != nil && r.parent.rec.Replaced
-	isReplaced := rec.Cancel && (rec.Replaced || isWorkflowReplaced)
+	isStoppedUnattended := rec.Stop == flow.StopReplaced || rec.IsStopping() && rec.Parent != nil
+	isWorkflowReplaced := r.parent != nil && r.parent.rec.Stop == flow.StopReplaced
+	isReplaced := rec.Stop == flow.StopReplaced || rec.IsStopping() && isWorkflowReplaced
 	switch {
 	case t.hasLostOutputs(): // a retry would repeat a command that has succeeded
 		rec.Failures++
@@ -106,7 +107,7 @@ func (rn *runs) handleTaskEnd(t *task) {
 		rn.endRun(r, runFailed, failureReason(rec, t))
 	case isReplaced && rec.Failures > 0 && !wasLaunched:
 		rn.endRun(r, runFailed, "its last attempt failed, and while it waited for the retry it was "+rec.Reason)
-	case rec.Cancel:
+	case rec.IsStopping():
 		rn.endRun(r, runCancelled, rec.Reason)
 	case t.wasInterrupted() && !(isBefore && t.mayHaveStarted()):
 		rn.startAttempt(r, t)
@@ -192,42 +193,6 @@ func (rn *runs) activate(r *run) {
 	r.job.runs.count(r, 1)
 	r.job.runs.dequeue(r)
 	rn.tenants.countPending(r.job, 0, -1)
-}
-
-// cancelRun cancels a run, immediately if it has no launched task.
-func (rn *runs) cancelRun(r *run, reason string) {
-	switch {
-	case !r.rec.Cancel:
-	case r.task != nil:
-		rn.tasks.forceKill(r.task)
-	case r.workflow != nil: // a user repeats the request
-		for s := range r.workflow.reached {
-			for _, child := range s.runs {
-				if child.task != nil && !child.isProtected() {
-					rn.tasks.forceKill(child.task)
-				}
-			}
-		}
-	}
-	if r.rec.Cancel || r.rec.State.Terminal() {
-		return
-	}
-	rec := rn.editRun(r)
-	reason = clip(reason, maxRunReason)
-	rec.Cancel, rec.Reason = true, reason
-	if r.workflow != nil { // it ends when its child runs have
-		rn.emitRunEvent(r, "run.cancelling")
-		rn.wakeWorkflow(r)
-		return
-	}
-	if r.task == nil {
-		rn.endRun(r, runCancelled, reason)
-		return
-	}
-	if r.task.launched() {
-		rn.emitRunEvent(r, "run.cancelling") // it is cancelled once its task has ended
-	}
-	rn.tasks.stop(r.task, reason)
 }
 
 // instantID names a scheduled run after its instant, in Unix seconds.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -57,17 +58,33 @@ func sequenceOfRun(id string) (seq uint64, ok bool) {
 	return seq, err == nil
 }
 
-// cancellation returns the cancellation in progress that applies to a run, nil if there is none.
-func (r *run) cancellation() *record.Cancellation {
+// cancellation returns the strongest cancellation in progress that applies to a run, nil if there is none.
+func (r *run) cancellation() (strongest *record.Cancellation) {
 	for _, c := range r.job.rec.Cancellations {
-		if !inScope(c, r) {
+		if !inScope(c, r) || stopOf(c) <= stopOf(strongest) {
 			continue
 		}
 		if c.Scope == cancelEvery || r.predates(c) {
-			return c
+			strongest = c
 		}
 	}
-	return nil
+	return strongest
+}
+
+// stopOf returns why the runs of a cancellation stop. c may be nil.
+func stopOf(c *record.Cancellation) record.RunStop {
+	switch {
+	case c == nil:
+		return flow.NotStopping
+	case c.Scope == cancelSchedule:
+		return flow.StopReplaced
+	}
+	return flow.StopCancelled
+}
+
+// isCancelled reports whether a person's cancel has reached a run, or is about to.
+func (r *run) isCancelled() bool {
+	return max(r.rec.Stop, stopOf(r.cancellation())) >= flow.StopCancelled
 }
 
 // awaitsSweep reports whether later steps will cancel a run, or may move it to another deploy.
@@ -81,8 +98,8 @@ func (r *run) awaitsSweep() bool {
 		return false
 	}
 	s := w.workflow.taskOf(r)
-	willBeCancelled := w.cancellation() != nil && !s.node.IsTeardown()
-	return s.node.IsCancelledBy(w.rec) || willBeCancelled || s.cancelReason != ""
+	willBeCancelled := s.node.IsCancelledBy(stopOf(w.cancellation()))
+	return s.node.IsCancelledBy(w.rec.Stop) || willBeCancelled || s.cancelReason != ""
 }
 
 // cancelRuns cancels the unfinished runs of a group.
@@ -95,13 +112,13 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision}
 	var found []*run
 	for r := j.runs.first; r != nil; r = r.next {
-		if inScope(c, r) && !r.rec.Cancel && r.cancellation() == nil {
+		if inScope(c, r) && !r.isCancelled() {
 			found, result.Runs = append(found, r), append(result.Runs, r.rec.Id)
 		}
 	}
 	for _, accepted := range j.accepted.records {
 		for _, rec := range accepted.Runs {
-			if r := (run{entry: entryOf(rec), job: j}); inScope(c, &r) && r.cancellation() == nil {
+			if r := (run{entry: entryOf(rec), job: j}); inScope(c, &r) && !r.isCancelled() {
 				result.Runs = append(result.Runs, rec.Id)
 			}
 		}
@@ -139,7 +156,7 @@ func (rn *runs) cancelAll(j *job, c *record.Cancellation) {
 	}
 	for _, r := range j.runs.all() {
 		if inScope(c, r) {
-			rn.cancelFor(r, c)
+			rn.stopRun(r, stopOf(c), c.Reason)
 		}
 	}
 }
@@ -195,19 +212,11 @@ func (rn *runs) sweep(j *job) bool {
 // applyCancellation cancels a run if a cancellation in progress applies to it, and reports whether it did.
 func (rn *runs) applyCancellation(r *run) bool {
 	c := r.cancellation()
-	if c == nil || r.rec.Cancel {
+	if r.rec.Stop >= stopOf(c) {
 		return false
 	}
 	rn.actor = c.Actor
-	rn.cancelFor(r, c)
+	rn.stopRun(r, stopOf(c), c.Reason)
 	rn.actor = ""
 	return true
-}
-
-// cancelFor cancels a run in the scope of a cancellation.
-func (rn *runs) cancelFor(r *run, c *record.Cancellation) {
-	if c.Scope == cancelSchedule && !r.rec.Cancel && !r.rec.State.Terminal() {
-		rn.editRun(r).Replaced = true
-	}
-	rn.cancelRun(r, c.Reason)
 }

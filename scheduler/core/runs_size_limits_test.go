@@ -62,7 +62,7 @@ func TestItems_WriteTooMuchTogether(t *testing.T) {
 			}
 			for _, left := range w.core.taskByID { // those that were launched are killed
 				if left.live() {
-					require.True(t, left.run.rec.Cancel, left.rec.Job)
+					require.True(t, left.run.rec.IsStopping(), left.rec.Job)
 					w.update([]string{left.rec.Id, "KILLED"})
 				}
 			}

@@ -31,7 +31,9 @@ func (rn *runs) moveRun(r *run) {
 	}
 }
 
-func (r *run) awaitsLaunch() bool { return !r.rec.Cancel && (r.task == nil || !r.task.launched()) }
+func (r *run) awaitsLaunch() bool {
+	return !r.rec.IsStopping() && (r.task == nil || !r.task.launched())
+}
 
 func (r *run) followsDeploys() bool { return !r.rec.Pinned && r.workflow == nil }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/connection"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
@@ -57,7 +58,7 @@ func (ts *tasks) expireUnreachable(t *task) {
 // declareLost ends an unreachable task.
 func (ts *tasks) declareLost(t *task) {
 	if t.run != nil && t.run.rec.Parent.GetHasTeardowns() {
-		ts.editRun(t.run).Abandoned = true
+		ts.editRun(t.run).Reach = flow.Abandoned
 	}
 	message := "unreachable for " + formatMillis(ts.now-t.rec.StateAt) + "; it will be killed if it returns"
 	ts.end(t, taskLost, message+t.markUnreported(), t.rec.Reason)

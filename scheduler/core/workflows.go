@@ -65,7 +65,7 @@ func (fs *workflows) advanceWorkflow(w *run) bool {
 	switch {
 	case allEnded:
 		fs.endWorkflow(w)
-	case done && !w.rec.Cancel && !w.rec.TimedOut && (w.rec.Reason == "") != (w.workflow.starvedReason == ""):
+	case done && !w.rec.IsStopping() && !w.rec.TimedOut && (w.rec.Reason == "") != (w.workflow.starvedReason == ""):
 		fs.editRun(w).Reason = w.workflow.starvedReason
 	}
 	return done
@@ -87,7 +87,7 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 		}
 	}
 	fs.charge((len(f.tasks) + f.graph.Edges) / visitsPerUnit)
-	f.cancelled, f.starvedReason, allEnded = w.rec.Cancel, "", true
+	f.stop, f.starvedReason, allEnded = w.rec.Stop, "", true
 	clear(f.views)
 	for i, n := range f.graph.Nodes {
 		if f.tasks[i] == nil && (f.state(n).Ended() || f.decide(n).State == flow.Waiting) {
@@ -100,7 +100,7 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 		case s.state.Ended():
 		case n.IsTeardown() && s.state == flow.Waiting: // it is decided in any case, so that a rerun knows if it is due
 			fs.advanceTask(w, s)
-		case n.IsCancelledBy(w.rec):
+		case n.IsCancelledBy(w.rec.Stop):
 			s.stop(w.rec.Reason)
 		default:
 			fs.advanceTask(w, s)
@@ -146,11 +146,11 @@ func (fs *workflows) beginTask(w *run, s *workflowTask) bool {
 	case d.State != flow.Running:
 		s.state, s.reason = d.State, d.Reason
 		return false
-	case s.node.IsCancelledBy(w.rec):
+	case s.node.IsCancelledBy(w.rec.Stop):
 		s.stop(w.rec.Reason)
 		return false
 	case w.rec.TimedOut && !s.node.IsHandler() && !s.node.IsTeardown():
-		s.overran = true
+		s.overrun = flow.Late
 		s.stop(f.timeoutReason())
 		return false
 	}
@@ -241,7 +241,7 @@ func (fs *workflows) cancelChildren(s *workflowTask) {
 	for s.cancelReason != "" && s.cancelNext < len(s.runs) {
 		r := s.runs[s.cancelNext]
 		s.cancelNext++
-		if !r.rec.State.Terminal() && !r.rec.Cancel {
+		if !r.rec.State.Terminal() && !r.rec.IsStopping() {
 			fs.runs.cancelRun(r, s.cancelReason)
 		}
 		fs.charge(1)

@@ -70,8 +70,8 @@ func (f *workflowRun) restore(l *ledger, w *run, children []*run) {
 		} else if t.State == flow.Skipped || t.State == flow.UpstreamFailed {
 			s.reason = t.Detail.Reason
 		}
-		s.stopped, s.overran = t.Stopped, t.Overran
-		if s.stopped {
+		s.overrun = t.Overrun
+		if s.overrun == flow.StoppedAsLate {
 			s.stop(f.timeoutReason())
 		}
 	}

@@ -79,12 +79,12 @@ func (fs *workflows) markActive(w *run, s *workflowTask, mark *record.ResolvedTa
 	s.input = nil
 	if fs.runs.mayCancelInline(len(s.runs)) {
 		for _, r := range s.runs {
-			if !r.rec.State.Terminal() && !r.rec.Cancel {
+			if !r.rec.State.Terminal() && !r.rec.IsStopping() {
 				fs.runs.cancelRun(r, s.cancelReason)
 			}
 		}
 	}
-	if !w.rec.Cancel {
+	if !w.rec.IsStopping() {
 		blocked = w.workflow.reopen()
 	}
 	fs.charge(w.workflow.graph.Edges / visitsPerUnit)

@@ -20,7 +20,7 @@ func (fs *workflows) recordProgress(w *run) {
 		if hasNewState && s.state.Ended() && s.node.IsTeardown() {
 			fs.handleTeardownEnd(w, s)
 		}
-		if hasNewState || s.outcome.GetStopped() != s.stopped || s.outcome.GetOverran() != s.overran {
+		if hasNewState || s.outcome.GetOverrun() != s.overrun {
 			s.outcome, changed = s.newOutcome(), true
 			fs.charge(2 + len(s.runs)/visitsPerUnit)
 		}
@@ -37,7 +37,7 @@ func (fs *workflows) recordProgress(w *run) {
 			continue
 		}
 		if space -= detailSize(o.Detail); space < 0 {
-			o = &record.Outcome{Task: o.Task, State: o.State, Stopped: o.Stopped, Overran: o.Overran}
+			o = &record.Outcome{Task: o.Task, State: o.State, Overrun: o.Overrun}
 		}
 		progress.Tasks = append(progress.Tasks, o)
 	}
@@ -66,8 +66,7 @@ func (s *workflowTask) newOutcome() *record.Outcome {
 		d.Reason = cmp.Or(s.cancelReason, d.Reason)
 	}
 	d.Reason = clip(d.Reason, maxTaskReason)
-	return &record.Outcome{Task: s.node.Rank, State: record.OutcomeState(s.state), Stopped: s.stopped,
-		Overran: s.overran, Detail: d}
+	return &record.Outcome{Task: s.node.Rank, State: record.OutcomeState(s.state), Overrun: s.overrun, Detail: d}
 }
 
 // failureReason returns the reason why a run whose tasks have all ended failed, "" if it did not.
@@ -76,7 +75,7 @@ func (f *workflowRun) failureReason() string {
 	for s := range f.reached {
 		if s.state == flow.UpstreamFailed {
 			blocked = append(blocked, s)
-		} else if s.state == flow.Failed || s.state == flow.Cancelled && !f.cancelled {
+		} else if s.state == flow.Failed || s.state == flow.Cancelled && f.stop == flow.NotStopping {
 			failed = append(failed, s)
 		}
 	}

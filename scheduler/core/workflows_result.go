@@ -22,10 +22,10 @@ func (f *workflowRun) tally() (tally *flow.Tally, failed []string) {
 			continue
 		}
 		state := s.expectedState(f.run)
-		tally.Add(state, s.overran)
+		tally.Add(state, s.hasOverrun())
 		overranEarlier := f.run.rec.TeardownsOnly && s.resolved.GetOverran()
 		tally.OverranEarlier = tally.OverranEarlier || overranEarlier
-		wasTooSlow := overranEarlier || s.overran && s.readyAt != 0
+		wasTooSlow := overranEarlier || s.hasOverrun() && s.readyAt != 0
 		if state == flow.Failed || wasTooSlow {
 			failed = append(failed, s.name)
 		}
@@ -40,7 +40,7 @@ func (s *workflowTask) expectedState(w *run) flow.State {
 		return s.state
 	case s.failed > 0:
 		return flow.Failed
-	case s.node.IsCancelledBy(w.rec):
+	case s.node.IsCancelledBy(w.rec.Stop):
 		return flow.Cancelled
 	}
 	return s.state

@@ -24,7 +24,8 @@ type workflowRun struct {
 	starved       bool   // it is in childLoad.starved
 	starvedReason string // why its last advance could not start a task; see workflows.starvedReason
 	resized       bool   // Run.settled has changed, and with it the space for details
-	cancelled     bool   // the tasks that it has not reached are cancelled, except teardowns
+
+	stop record.RunStop // as of its last advance; it cancels the tasks that the run has not reached
 }
 
 // workflowTask is the state of one task in a workflow run.
@@ -33,10 +34,9 @@ type workflowTask struct {
 	name    string
 	spec    *api.WorkflowTask
 	state   flow.State
-	reason  string          // why it does not run, or why it could not start or continue
-	readyAt int64           // when it was decided to run
-	stopped bool            // by the run's timeout
-	overran bool            // it had not ended by that timeout
+	reason  string // why it does not run, or why it could not start or continue
+	readyAt int64  // when it was decided to run
+	overrun record.Overrun
 	outcome *record.Outcome // as last recorded; nil while it waits
 	waiter  *poolWaiter     // nil until it asks for a pool slot
 	retries runHeap         // child runs that need a pool slot again, after a backoff
@@ -103,7 +103,7 @@ func (f *workflowRun) state(n *flow.Node) flow.State {
 	switch s := f.tasks[n.Index]; {
 	case s != nil:
 		return s.state
-	case f.cancelled && !n.IsTeardown():
+	case n.IsCancelledBy(f.stop) && !n.IsTeardown():
 		return flow.Cancelled
 	}
 	return flow.Waiting
@@ -137,6 +137,9 @@ func (f *workflowRun) resolve(l *ledger, s *workflowTask, done *record.ResolvedT
 
 // isMarkedOrKept reports whether the task was marked as succeeded, or kept whole from an earlier run.
 func (s *workflowTask) isMarkedOrKept() bool { return s.resolved.GetState() == runSucceeded }
+
+// hasOverrun reports whether the task had not ended by the timeout of its run.
+func (s *workflowTask) hasOverrun() bool { return s.overrun != flow.InTime }
 
 // expand sets a task's items. Items that succeeded in earlier runs count as succeeded immediately.
 func (f *workflowRun) expand(l *ledger, s *workflowTask, items flow.Items) {
@@ -180,9 +183,8 @@ func (f *workflowRun) decide(n *flow.Node) flow.Decision {
 		case s.active > 0: // also if it was marked: it may write until it has stopped
 			return flow.Decision{State: flow.Running}
 		default:
-			mayHaveRun := s.launched || f.run.rec.Restored
-			return flow.Decision{State: s.state, Reason: s.reason, Overran: s.overran,
-				NeedsTeardown: mayHaveRun || flow.NeedsTeardown(s.resolved)}
+			return flow.Decision{State: s.state, Reason: s.reason, Overran: s.hasOverrun(),
+				NeedsTeardown: s.launched || flow.NeedsTeardown(s.resolved)}
 		}
 	}, f.skips, f.views)
 }
@@ -190,7 +192,7 @@ func (f *workflowRun) decide(n *flow.Node) flow.Decision {
 // recordChild adds the outcome and values of an ended child run to its task.
 func (s *workflowTask) recordChild(l *ledger, r *run) {
 	l.charge(1 + len(r.rec.Values)/parsedPerUnit)
-	s.launched = s.launched || r.rec.Launched
+	s.launched = s.launched || r.rec.Reach >= flow.Launched
 	if r.rec.State == runFailed {
 		s.failed++
 	}
@@ -210,7 +212,9 @@ func (f *workflowRun) endIfDone(s *workflowTask) {
 	if s.state != flow.Running || s.active > 0 || s.started < s.items.Len() {
 		return
 	}
-	s.overran = s.overran && !f.hasEndedInTime(s)
+	if s.hasOverrun() && f.hasEndedInTime(s) {
+		s.overrun = flow.InTime
+	}
 	switch {
 	case s.failed > 0 || s.reason != "":
 		s.state = flow.Failed

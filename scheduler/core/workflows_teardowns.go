@@ -15,7 +15,7 @@ const maxFailedTeardowns = 100
 
 // isPausing reports whether a pause of the workflow holds a task of this run back.
 func (r *run) isPausing(n *flow.Node) bool {
-	isEnding := r.rec.Cancel || r.rec.TimedOut
+	isEnding := r.rec.IsStopping() || r.rec.TimedOut
 	return r.job.rec.Paused && !(n.IsTeardown() && isEnding)
 }
 
@@ -35,7 +35,7 @@ func (j *job) pausedTeardownWarnings() []string {
 }
 
 // isProtected reports whether this is a teardown's child run, which only SkipTeardowns may cancel.
-func (r *run) isProtected() bool { return r.rec.Parent.GetIsTeardown() && !r.rec.Cancel }
+func (r *run) isProtected() bool { return r.rec.Parent.GetIsTeardown() && !r.rec.IsStopping() }
 
 // firstRunOf returns the ID of the run at the start of a workflow run's chain of reruns.
 func firstRunOf(w *record.Run) string { return cmp.Or(w.FirstRun, w.Id) }
@@ -127,7 +127,7 @@ func (fs *workflows) handleTeardownEnd(w *run, s *workflowTask) {
 	if w.rec.TimedOut {
 		fs.editRun(w).TimedOutAt = fs.now // its downstream handlers get their full time
 	}
-	isDismissed := s.state == flow.Cancelled && w.rec.SkipTeardowns
+	isDismissed := s.state == flow.Cancelled && w.rec.Stop == flow.StopTeardownsToo
 	if s.state == flow.Skipped || isDismissed {
 		return
 	}
@@ -153,7 +153,7 @@ func (f *workflowRun) teardownProblem(teardown *workflowTask) string {
 	if teardown.isInherited() { // a user has removed them
 		return ""
 	}
-	isAbandoned := func(r *run) bool { return r.rec.Abandoned }
+	isAbandoned := func(r *run) bool { return r.rec.Reach == flow.Abandoned }
 	for _, n := range teardown.node.Setups {
 		if setup := f.tasks[n.Index]; setup != nil && slices.ContainsFunc(setup.runs, isAbandoned) {
 			return fmt.Sprintf("%s ran while %s may still have been running on an unreachable agent: "+
@@ -202,7 +202,7 @@ func (r *run) cancelWarnings() (warnings []string) {
 		return warnings
 	}
 	format := "the run ends after %s: `perigee workflow cancel --skip-teardowns` stops teardowns too"
-	if r.rec.SkipTeardowns {
+	if r.rec.Stop == flow.StopTeardownsToo {
 		format = "resources may remain, since the run skips or stops %s"
 	}
 	return append(warnings, fmt.Sprintf(format, listTasks("teardown", teardowns)))

@@ -12,7 +12,7 @@ const minHandlerTime = 10 * 60_000
 // deadline returns when an active run of a workflow times out, or after that, when its handlers do; Unix ms.
 func (fs *workflows) deadline(w *run) int64 {
 	switch limit := w.workflow.graph.Spec.Timeout.Millis(); {
-	case limit == 0 || w.rec.Cancel || w.workflow.hasOnlyTeardownsLeft():
+	case limit == 0 || w.rec.IsStopping() || w.workflow.hasOnlyTeardownsLeft():
 		return never
 	case w.rec.TimedOut:
 		return fs.countsFrom(w.rec.TimedOutAt) + max(limit, minHandlerTime)
@@ -79,9 +79,9 @@ func (fs *workflows) timeOut(w *run) {
 		if s.state != flow.Running || s.node.IsTeardown() {
 			continue
 		}
-		s.overran = true
+		s.overrun = flow.Late
 		if !s.node.IsHandler() {
-			s.stopped = true
+			s.overrun = flow.StoppedAsLate
 			s.stop(rec.Reason)
 		}
 	}

@@ -144,7 +144,7 @@ func taskProgress(v *engine.View, w *record.Run, t *flow.Task) api.TaskProgress 
 	}
 	if t.IsQueued() {
 		p.State = flow.Waiting.String()
-	} else if t.State == flow.Waiting && t.IsCancelledBy(w) {
+	} else if t.State == flow.Waiting && t.IsCancelledBy(w.Stop) {
 		// A cancelled run records no outcomes of the tasks that it has not reached.
 		p.State = flow.Cancelled.String()
 	}

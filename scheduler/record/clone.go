@@ -49,7 +49,7 @@ func (r *Run) Copy() *Run {
 		Parameters: r.Parameters, Group: r.Group, Priority: r.Priority, Instant: r.Instant,
 		CreatedAt: r.CreatedAt, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Attempts: r.Attempts,
 		Failures: r.Failures, Retries: r.Retries, Task: r.Task, RequestedBy: r.RequestedBy, Missed: r.Missed,
-		Cancel: r.Cancel, Given: r.Given, Pinned: r.Pinned, OwnPriority: r.OwnPriority, OwnRetries: r.OwnRetries,
+		Stop: r.Stop, Given: r.Given, Pinned: r.Pinned, OwnPriority: r.OwnPriority, OwnRetries: r.OwnRetries,
 		RerunOf: r.RerunOf, Env: r.Env,
 		Memory: r.Memory, Resources: r.Resources,
 		Values: r.Values, Parent: r.Parent, Since: r.Since, MaxParallel: r.MaxParallel,
@@ -57,9 +57,8 @@ func (r *Run) Copy() *Run {
 		ChildRuns: r.ChildRuns, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt,
 		CountsFor: r.CountsFor, Blocked: r.Blocked,
 		Stayed: r.Stayed, AwaitsSlot: r.AwaitsSlot, CopyPause: r.CopyPause,
-		FirstRun: r.FirstRun, SkipTeardowns: r.SkipTeardowns, Replaced: r.Replaced, Launched: r.Launched,
-		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime, TeardownsOnly: r.TeardownsOnly, Restored: r.Restored,
-		Abandoned: r.Abandoned,
+		FirstRun: r.FirstRun, Reach: r.Reach,
+		StaleValues: r.StaleValues, EndedInTime: r.EndedInTime, TeardownsOnly: r.TeardownsOnly,
 	}
 	c.unknownFields = r.unknownFields
 	return c

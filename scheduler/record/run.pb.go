@@ -87,6 +87,112 @@ func (RunState) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_run_proto_rawDescGZIP(), []int{0}
 }
 
+// RunStop is why a run is stopping. It only rises, and package flow decides which tasks of a workflow each value stops.
+type RunStop int32
+
+const (
+	RunStop_RUN_STOP_NONE                     RunStop = 0
+	RunStop_RUN_STOP_REPLACED                 RunStop = 1 // by overlap: replace
+	RunStop_RUN_STOP_RESTORED                 RunStop = 2 // by a restore, since its teardowns may have run after the backup
+	RunStop_RUN_STOP_CANCELLED                RunStop = 3 // by a person, or by the workflow or deploy that it belongs to
+	RunStop_RUN_STOP_CANCELLED_WITH_TEARDOWNS RunStop = 4
+)
+
+// Enum value maps for RunStop.
+var (
+	RunStop_name = map[int32]string{
+		0: "RUN_STOP_NONE",
+		1: "RUN_STOP_REPLACED",
+		2: "RUN_STOP_RESTORED",
+		3: "RUN_STOP_CANCELLED",
+		4: "RUN_STOP_CANCELLED_WITH_TEARDOWNS",
+	}
+	RunStop_value = map[string]int32{
+		"RUN_STOP_NONE":                     0,
+		"RUN_STOP_REPLACED":                 1,
+		"RUN_STOP_RESTORED":                 2,
+		"RUN_STOP_CANCELLED":                3,
+		"RUN_STOP_CANCELLED_WITH_TEARDOWNS": 4,
+	}
+)
+
+func (x RunStop) Enum() *RunStop {
+	p := new(RunStop)
+	*p = x
+	return p
+}
+
+func (x RunStop) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RunStop) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_run_proto_enumTypes[1].Descriptor()
+}
+
+func (RunStop) Type() protoreflect.EnumType {
+	return &file_scheduler_record_run_proto_enumTypes[1]
+}
+
+func (x RunStop) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RunStop.Descriptor instead.
+func (RunStop) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{1}
+}
+
+// RunReach is how far the ended tasks of a run have got, and so what they may have left behind. It only rises.
+type RunReach int32
+
+const (
+	RunReach_RUN_REACH_NONE      RunReach = 0
+	RunReach_RUN_REACH_LAUNCHED  RunReach = 1 // one has reached an agent
+	RunReach_RUN_REACH_ABANDONED RunReach = 2 // one was given up on an unreachable agent, and may still be running
+)
+
+// Enum value maps for RunReach.
+var (
+	RunReach_name = map[int32]string{
+		0: "RUN_REACH_NONE",
+		1: "RUN_REACH_LAUNCHED",
+		2: "RUN_REACH_ABANDONED",
+	}
+	RunReach_value = map[string]int32{
+		"RUN_REACH_NONE":      0,
+		"RUN_REACH_LAUNCHED":  1,
+		"RUN_REACH_ABANDONED": 2,
+	}
+)
+
+func (x RunReach) Enum() *RunReach {
+	p := new(RunReach)
+	*p = x
+	return p
+}
+
+func (x RunReach) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RunReach) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_run_proto_enumTypes[2].Descriptor()
+}
+
+func (RunReach) Type() protoreflect.EnumType {
+	return &file_scheduler_record_run_proto_enumTypes[2]
+}
+
+func (x RunReach) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RunReach.Descriptor instead.
+func (RunReach) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{2}
+}
+
 type OutcomeState int32
 
 const (
@@ -132,11 +238,11 @@ func (x OutcomeState) String() string {
 }
 
 func (OutcomeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_run_proto_enumTypes[1].Descriptor()
+	return file_scheduler_record_run_proto_enumTypes[3].Descriptor()
 }
 
 func (OutcomeState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_run_proto_enumTypes[1]
+	return &file_scheduler_record_run_proto_enumTypes[3]
 }
 
 func (x OutcomeState) Number() protoreflect.EnumNumber {
@@ -145,7 +251,110 @@ func (x OutcomeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeState.Descriptor instead.
 func (OutcomeState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_run_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{3}
+}
+
+// Overrun is what the timeout of a workflow's run has meant for a task.
+type Overrun int32
+
+const (
+	Overrun_OVERRUN_NONE    Overrun = 0
+	Overrun_OVERRUN_LATE    Overrun = 1 // it had not ended by the timeout, but is a handler or had not started
+	Overrun_OVERRUN_STOPPED Overrun = 2 // it had not ended, and was stopped for that
+)
+
+// Enum value maps for Overrun.
+var (
+	Overrun_name = map[int32]string{
+		0: "OVERRUN_NONE",
+		1: "OVERRUN_LATE",
+		2: "OVERRUN_STOPPED",
+	}
+	Overrun_value = map[string]int32{
+		"OVERRUN_NONE":    0,
+		"OVERRUN_LATE":    1,
+		"OVERRUN_STOPPED": 2,
+	}
+)
+
+func (x Overrun) Enum() *Overrun {
+	p := new(Overrun)
+	*p = x
+	return p
+}
+
+func (x Overrun) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Overrun) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_run_proto_enumTypes[4].Descriptor()
+}
+
+func (Overrun) Type() protoreflect.EnumType {
+	return &file_scheduler_record_run_proto_enumTypes[4]
+}
+
+func (x Overrun) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Overrun.Descriptor instead.
+func (Overrun) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{4}
+}
+
+// Cleanup is where a resolved task stands with the teardowns of its chain of runs.
+type Cleanup int32
+
+const (
+	Cleanup_CLEANUP_NONE         Cleanup = 0
+	Cleanup_CLEANUP_UNDONE       Cleanup = 1 // a teardown has run since the task ended or was marked
+	Cleanup_CLEANUP_UNDONE_SETUP Cleanup = 2 // likewise, and the task was a setup then, whatever is deployed later
+	Cleanup_CLEANUP_OUTSTANDING  Cleanup = 3 // a teardown that must run, even if none of its setups does
+)
+
+// Enum value maps for Cleanup.
+var (
+	Cleanup_name = map[int32]string{
+		0: "CLEANUP_NONE",
+		1: "CLEANUP_UNDONE",
+		2: "CLEANUP_UNDONE_SETUP",
+		3: "CLEANUP_OUTSTANDING",
+	}
+	Cleanup_value = map[string]int32{
+		"CLEANUP_NONE":         0,
+		"CLEANUP_UNDONE":       1,
+		"CLEANUP_UNDONE_SETUP": 2,
+		"CLEANUP_OUTSTANDING":  3,
+	}
+)
+
+func (x Cleanup) Enum() *Cleanup {
+	p := new(Cleanup)
+	*p = x
+	return p
+}
+
+func (x Cleanup) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Cleanup) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_run_proto_enumTypes[5].Descriptor()
+}
+
+func (Cleanup) Type() protoreflect.EnumType {
+	return &file_scheduler_record_run_proto_enumTypes[5]
+}
+
+func (x Cleanup) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Cleanup.Descriptor instead.
+func (Cleanup) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{5}
 }
 
 // Run is one execution of a cron or batch job: key "run/TEAM/STAGE/NAME/ID".
@@ -169,7 +378,7 @@ type Run struct {
 	Task        string                 `protobuf:"bytes,16,opt,name=task,proto3" json:"task,omitempty"`          // the current or last task
 	RequestedBy string                 `protobuf:"bytes,17,opt,name=requested_by,proto3" json:"requested_by,omitempty"`
 	Missed      uint32                 `protobuf:"varint,18,opt,name=missed,proto3" json:"missed,omitempty"`                                                                    // for RUN_STATE_MISSED: how many instants it stands for
-	Cancel      bool                   `protobuf:"varint,19,opt,name=cancel,proto3" json:"cancel,omitempty"`                                                                    // cancellation was requested; cancelled once its task has ended
+	Stop        RunStop                `protobuf:"varint,56,opt,name=stop,proto3,enum=perigee.record.v1.RunStop" json:"stop,omitempty"`                                         // it ends once its tasks have
 	Given       []string               `protobuf:"bytes,20,rep,name=given,proto3" json:"given,omitempty"`                                                                       // names of the parameters given at the start; the others have the spec's defaults
 	Pinned      bool                   `protobuf:"varint,21,opt,name=pinned,proto3" json:"pinned,omitempty"`                                                                    // started for its deploy, and stays with it
 	OwnPriority bool                   `protobuf:"varint,22,opt,name=own_priority,proto3" json:"own_priority,omitempty"`                                                        // its priority was given at the start, so a deploy does not change it
@@ -191,20 +400,16 @@ type Run struct {
 	Zone             string          `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`                              // IANA time zone of the interval
 	Progress         *Progress       `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`                      // unset until it begins, and if an earlier version ran it
 	TimedOutAt       int64           `protobuf:"varint,53,opt,name=timed_out_at,proto3" json:"timed_out_at,omitempty"`
-	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`                // while it waits: its dependency cannot be met without user action
-	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`          // for a manual run of a cron: the due time that it stands for (Unix seconds)
-	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`                  // its reason says why it cannot move to the newest deploy
-	FirstRun         string          `protobuf:"bytes,195,opt,name=first_run,proto3" json:"first_run,omitempty"`            // for a workflow's rerun: the run at the start of its chain
-	TeardownsOnly    bool            `protobuf:"varint,201,opt,name=teardowns_only,proto3" json:"teardowns_only,omitempty"` // a rerun that retries or marks only teardowns
-	SkipTeardowns    bool            `protobuf:"varint,196,opt,name=skip_teardowns,proto3" json:"skip_teardowns,omitempty"` // its cancellation includes the teardowns
-	Replaced         bool            `protobuf:"varint,197,opt,name=replaced,proto3" json:"replaced,omitempty"`             // it was cancelled by overlap: replace
-	Launched         bool            `protobuf:"varint,198,opt,name=launched,proto3" json:"launched,omitempty"`             // for a child run in a workflow with teardowns: one of its ended tasks had reached an agent
-	StaleValues      bool            `protobuf:"varint,199,opt,name=stale_values,proto3" json:"stale_values,omitempty"`     // values are from an earlier attempt, and only for teardowns
-	EndedInTime      bool            `protobuf:"varint,200,opt,name=ended_in_time,proto3" json:"ended_in_time,omitempty"`   // a child run ended before its workflow's timeout, but reported that later
-	Restored         bool            `protobuf:"varint,202,opt,name=restored,proto3" json:"restored,omitempty"`             // a restore has cancelled it, since its setups or teardowns may have run after the backup
-	Abandoned        bool            `protobuf:"varint,203,opt,name=abandoned,proto3" json:"abandoned,omitempty"`           // for a child run in a workflow with teardowns: a task was given up, and may still be running
-	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"`        // a child run gave up its pool slot for a backoff, and has yet to get one again
-	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`          // of a workflow or update.before; unset unless a task was slow to copy its artifacts
+	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`                             // while it waits: its dependency cannot be met without user action
+	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`                       // for a manual run of a cron: the due time that it stands for (Unix seconds)
+	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`                               // its reason says why it cannot move to the newest deploy
+	FirstRun         string          `protobuf:"bytes,195,opt,name=first_run,proto3" json:"first_run,omitempty"`                         // for a workflow's rerun: the run at the start of its chain
+	TeardownsOnly    bool            `protobuf:"varint,201,opt,name=teardowns_only,proto3" json:"teardowns_only,omitempty"`              // a rerun that retries or marks only teardowns
+	Reach            RunReach        `protobuf:"varint,57,opt,name=reach,proto3,enum=perigee.record.v1.RunReach" json:"reach,omitempty"` // only for a child run in a workflow with teardowns
+	StaleValues      bool            `protobuf:"varint,199,opt,name=stale_values,proto3" json:"stale_values,omitempty"`                  // values are from an earlier attempt, and only for teardowns
+	EndedInTime      bool            `protobuf:"varint,200,opt,name=ended_in_time,proto3" json:"ended_in_time,omitempty"`                // a child run ended before its workflow's timeout, but reported that later
+	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"`                     // a child run gave up its pool slot for a backoff, and has yet to get one again
+	CopyPause        *CopyPause      `protobuf:"bytes,190,opt,name=copy_pause,proto3" json:"copy_pause,omitempty"`                       // of a workflow or update.before; unset unless a task was slow to copy its artifacts
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -365,11 +570,11 @@ func (x *Run) GetMissed() uint32 {
 	return 0
 }
 
-func (x *Run) GetCancel() bool {
+func (x *Run) GetStop() RunStop {
 	if x != nil {
-		return x.Cancel
+		return x.Stop
 	}
-	return false
+	return RunStop_RUN_STOP_NONE
 }
 
 func (x *Run) GetGiven() []string {
@@ -547,25 +752,11 @@ func (x *Run) GetTeardownsOnly() bool {
 	return false
 }
 
-func (x *Run) GetSkipTeardowns() bool {
+func (x *Run) GetReach() RunReach {
 	if x != nil {
-		return x.SkipTeardowns
+		return x.Reach
 	}
-	return false
-}
-
-func (x *Run) GetReplaced() bool {
-	if x != nil {
-		return x.Replaced
-	}
-	return false
-}
-
-func (x *Run) GetLaunched() bool {
-	if x != nil {
-		return x.Launched
-	}
-	return false
+	return RunReach_RUN_REACH_NONE
 }
 
 func (x *Run) GetStaleValues() bool {
@@ -578,20 +769,6 @@ func (x *Run) GetStaleValues() bool {
 func (x *Run) GetEndedInTime() bool {
 	if x != nil {
 		return x.EndedInTime
-	}
-	return false
-}
-
-func (x *Run) GetRestored() bool {
-	if x != nil {
-		return x.Restored
-	}
-	return false
-}
-
-func (x *Run) GetAbandoned() bool {
-	if x != nil {
-		return x.Abandoned
 	}
 	return false
 }
@@ -791,9 +968,8 @@ type Outcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Task          uint32                 `protobuf:"varint,1,opt,name=task,proto3" json:"task,omitempty"` // position among the sorted task names of the run's definition
 	State         OutcomeState           `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.OutcomeState" json:"state,omitempty"`
-	Stopped       bool                   `protobuf:"varint,3,opt,name=stopped,proto3" json:"stopped,omitempty"` // by the run's timeout
-	Overran       bool                   `protobuf:"varint,5,opt,name=overran,proto3" json:"overran,omitempty"` // it had not ended by the run's timeout
-	Detail        *OutcomeDetail         `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`    // left out if the record would be too large
+	Overrun       Overrun                `protobuf:"varint,6,opt,name=overrun,proto3,enum=perigee.record.v1.Overrun" json:"overrun,omitempty"`
+	Detail        *OutcomeDetail         `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"` // left out if the record would be too large
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -842,18 +1018,11 @@ func (x *Outcome) GetState() OutcomeState {
 	return OutcomeState_OUTCOME_STATE_WAITING
 }
 
-func (x *Outcome) GetStopped() bool {
+func (x *Outcome) GetOverrun() Overrun {
 	if x != nil {
-		return x.Stopped
+		return x.Overrun
 	}
-	return false
-}
-
-func (x *Outcome) GetOverran() bool {
-	if x != nil {
-		return x.Overran
-	}
-	return false
+	return Overrun_OVERRUN_NONE
 }
 
 func (x *Outcome) GetDetail() *OutcomeDetail {
@@ -1173,15 +1342,13 @@ type ResolvedTask struct {
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	State         RunState               `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`                   // JSON of its output values
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                           // who has marked it
-	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                         // the run in which it ended
-	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"`              // a mapped task without items: each of its values is an empty list
-	Undone        bool                   `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`                  // a teardown has run since the task ended or was marked
+	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`      // JSON of its output values
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`              // who has marked it
+	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`            // the run in which it ended
+	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"` // a mapped task without items: each of its values is an empty list
+	Cleanup       Cleanup                `protobuf:"varint,14,opt,name=cleanup,proto3,enum=perigee.record.v1.Cleanup" json:"cleanup,omitempty"`
 	BeforeHandler bool                   `protobuf:"varint,12,opt,name=before_handler,proto3" json:"before_handler,omitempty"` // a downstream handler has run since the task or its kept items ended
 	Overran       bool                   `protobuf:"varint,13,opt,name=overran,proto3" json:"overran,omitempty"`               // in a rerun of only teardowns: it was running at the timeout of the run that this one continues
-	WasSetup      bool                   `protobuf:"varint,11,opt,name=was_setup,proto3" json:"was_setup,omitempty"`           // it was a setup when it was undone, whatever is deployed later
-	Outstanding   bool                   `protobuf:"varint,10,opt,name=outstanding,proto3" json:"outstanding,omitempty"`       // a teardown that must run, since it did not succeed in an earlier run; state is unspecified
 	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                       // if the task still has to run its other items, state is unspecified
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1266,11 +1433,11 @@ func (x *ResolvedTask) GetNoItems() bool {
 	return false
 }
 
-func (x *ResolvedTask) GetUndone() bool {
+func (x *ResolvedTask) GetCleanup() Cleanup {
 	if x != nil {
-		return x.Undone
+		return x.Cleanup
 	}
-	return false
+	return Cleanup_CLEANUP_NONE
 }
 
 func (x *ResolvedTask) GetBeforeHandler() bool {
@@ -1283,20 +1450,6 @@ func (x *ResolvedTask) GetBeforeHandler() bool {
 func (x *ResolvedTask) GetOverran() bool {
 	if x != nil {
 		return x.Overran
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetWasSetup() bool {
-	if x != nil {
-		return x.WasSetup
-	}
-	return false
-}
-
-func (x *ResolvedTask) GetOutstanding() bool {
-	if x != nil {
-		return x.Outstanding
 	}
 	return false
 }
@@ -1443,7 +1596,7 @@ var File_scheduler_record_run_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_run_proto_rawDesc = "" +
 	"\n" +
-	"\x1ascheduler/record/run.proto\x12\x11perigee.record.v1\"\xe4\x0e\n" +
+	"\x1ascheduler/record/run.proto\x12\x11perigee.record.v1\"\xbe\x0e\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -1469,8 +1622,8 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\aretries\x18\x0f \x01(\rR\aretries\x12\x12\n" +
 	"\x04task\x18\x10 \x01(\tR\x04task\x12\"\n" +
 	"\frequested_by\x18\x11 \x01(\tR\frequested_by\x12\x16\n" +
-	"\x06missed\x18\x12 \x01(\rR\x06missed\x12\x16\n" +
-	"\x06cancel\x18\x13 \x01(\bR\x06cancel\x12\x14\n" +
+	"\x06missed\x18\x12 \x01(\rR\x06missed\x12.\n" +
+	"\x04stop\x188 \x01(\x0e2\x1a.perigee.record.v1.RunStopR\x04stop\x12\x14\n" +
 	"\x05given\x18\x14 \x03(\tR\x05given\x12\x16\n" +
 	"\x06pinned\x18\x15 \x01(\bR\x06pinned\x12\"\n" +
 	"\fown_priority\x18\x16 \x01(\bR\fown_priority\x12 \n" +
@@ -1499,14 +1652,10 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"counts_for\x12\x16\n" +
 	"\x06stayed\x18Z \x01(\bR\x06stayed\x12\x1d\n" +
 	"\tfirst_run\x18\xc3\x01 \x01(\tR\tfirst_run\x12'\n" +
-	"\x0eteardowns_only\x18\xc9\x01 \x01(\bR\x0eteardowns_only\x12'\n" +
-	"\x0eskip_teardowns\x18\xc4\x01 \x01(\bR\x0eskip_teardowns\x12\x1b\n" +
-	"\breplaced\x18\xc5\x01 \x01(\bR\breplaced\x12\x1b\n" +
-	"\blaunched\x18\xc6\x01 \x01(\bR\blaunched\x12#\n" +
+	"\x0eteardowns_only\x18\xc9\x01 \x01(\bR\x0eteardowns_only\x121\n" +
+	"\x05reach\x189 \x01(\x0e2\x1b.perigee.record.v1.RunReachR\x05reach\x12#\n" +
 	"\fstale_values\x18\xc7\x01 \x01(\bR\fstale_values\x12%\n" +
-	"\rended_in_time\x18\xc8\x01 \x01(\bR\rended_in_time\x12\x1b\n" +
-	"\brestored\x18\xca\x01 \x01(\bR\brestored\x12\x1d\n" +
-	"\tabandoned\x18\xcb\x01 \x01(\bR\tabandoned\x12 \n" +
+	"\rended_in_time\x18\xc8\x01 \x01(\bR\rended_in_time\x12 \n" +
 	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x12=\n" +
 	"\n" +
 	"copy_pause\x18\xbe\x01 \x01(\v2\x1c.perigee.record.v1.CopyPauseR\n" +
@@ -1516,7 +1665,7 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x13\x10\x14J\x06\b\xc4\x01\x10\xc5\x01J\x06\b\xc5\x01\x10\xc6\x01J\x06\b\xc6\x01\x10\xc7\x01J\x06\b\xca\x01\x10\xcb\x01J\x06\b\xcb\x01\x10\xcc\x01\"7\n" +
 	"\tCopyPause\x12\x14\n" +
 	"\x05total\x18\x01 \x01(\x03R\x05total\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9c\x01\n" +
@@ -1531,13 +1680,12 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\x05_gpus\"R\n" +
 	"\bProgress\x120\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x1a.perigee.record.v1.OutcomeR\x05tasks\x12\x14\n" +
-	"\x05final\x18\x02 \x01(\bR\x05final\"\xc2\x01\n" +
+	"\x05final\x18\x02 \x01(\bR\x05final\"\xd0\x01\n" +
 	"\aOutcome\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\rR\x04task\x125\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x1f.perigee.record.v1.OutcomeStateR\x05state\x12\x18\n" +
-	"\astopped\x18\x03 \x01(\bR\astopped\x12\x18\n" +
-	"\aoverran\x18\x05 \x01(\bR\aoverran\x128\n" +
-	"\x06detail\x18\x04 \x01(\v2 .perigee.record.v1.OutcomeDetailR\x06detail\"\xd2\x02\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1f.perigee.record.v1.OutcomeStateR\x05state\x124\n" +
+	"\aoverrun\x18\x06 \x01(\x0e2\x1a.perigee.record.v1.OverrunR\aoverrun\x128\n" +
+	"\x06detail\x18\x04 \x01(\v2 .perigee.record.v1.OutcomeDetailR\x06detailJ\x04\b\x03\x10\x04J\x04\b\x05\x10\x06\"\xd2\x02\n" +
 	"\rOutcomeDetail\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bready_at\x18\x02 \x01(\x03R\bready_at\x12\x14\n" +
@@ -1569,7 +1717,7 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\vis_teardown\x18\b \x01(\bR\vis_teardown\x12\x18\n" +
 	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\"\n" +
 	"\ffailed_tasks\x18\n" +
-	" \x03(\tR\ffailed_tasks\"\x8f\x03\n" +
+	" \x03(\tR\ffailed_tasks\"\xff\x02\n" +
 	"\fResolvedTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
@@ -1577,14 +1725,13 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\x06values\x18\x04 \x01(\fR\x06values\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
 	"\x03run\x18\x06 \x01(\tR\x03run\x12\x1a\n" +
-	"\bno_items\x18\a \x01(\bR\bno_items\x12\x16\n" +
-	"\x06undone\x18\t \x01(\bR\x06undone\x12&\n" +
+	"\bno_items\x18\a \x01(\bR\bno_items\x124\n" +
+	"\acleanup\x18\x0e \x01(\x0e2\x1a.perigee.record.v1.CleanupR\acleanup\x12&\n" +
 	"\x0ebefore_handler\x18\f \x01(\bR\x0ebefore_handler\x12\x18\n" +
-	"\aoverran\x18\r \x01(\bR\aoverran\x12\x1c\n" +
-	"\twas_setup\x18\v \x01(\bR\twas_setup\x12 \n" +
-	"\voutstanding\x18\n" +
-	" \x01(\bR\voutstanding\x120\n" +
-	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04kept\"Q\n" +
+	"\aoverran\x18\r \x01(\bR\aoverran\x120\n" +
+	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04keptJ\x04\b\t\x10\n" +
+	"J\x04\b\n" +
+	"\x10\vJ\x04\b\v\x10\f\"Q\n" +
 	"\tKeptItems\x12\x18\n" +
 	"\adigests\x18\x01 \x03(\x06R\adigests\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\fR\x06values\x12\x12\n" +
@@ -1602,7 +1749,17 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\x10RUN_STATE_FAILED\x10\x04\x12\x17\n" +
 	"\x13RUN_STATE_CANCELLED\x10\x05\x12\x15\n" +
 	"\x11RUN_STATE_SKIPPED\x10\x06\x12\x14\n" +
-	"\x10RUN_STATE_MISSED\x10\a*\xd6\x01\n" +
+	"\x10RUN_STATE_MISSED\x10\a*\x89\x01\n" +
+	"\aRunStop\x12\x11\n" +
+	"\rRUN_STOP_NONE\x10\x00\x12\x15\n" +
+	"\x11RUN_STOP_REPLACED\x10\x01\x12\x15\n" +
+	"\x11RUN_STOP_RESTORED\x10\x02\x12\x16\n" +
+	"\x12RUN_STOP_CANCELLED\x10\x03\x12%\n" +
+	"!RUN_STOP_CANCELLED_WITH_TEARDOWNS\x10\x04*O\n" +
+	"\bRunReach\x12\x12\n" +
+	"\x0eRUN_REACH_NONE\x10\x00\x12\x16\n" +
+	"\x12RUN_REACH_LAUNCHED\x10\x01\x12\x17\n" +
+	"\x13RUN_REACH_ABANDONED\x10\x02*\xd6\x01\n" +
 	"\fOutcomeState\x12\x19\n" +
 	"\x15OUTCOME_STATE_WAITING\x10\x00\x12\x19\n" +
 	"\x15OUTCOME_STATE_RUNNING\x10\x01\x12\x1b\n" +
@@ -1610,7 +1767,16 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\x14OUTCOME_STATE_FAILED\x10\x03\x12\x1b\n" +
 	"\x17OUTCOME_STATE_CANCELLED\x10\x04\x12\x19\n" +
 	"\x15OUTCOME_STATE_SKIPPED\x10\x05\x12!\n" +
-	"\x1dOUTCOME_STATE_UPSTREAM_FAILED\x10\x06B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x1dOUTCOME_STATE_UPSTREAM_FAILED\x10\x06*B\n" +
+	"\aOverrun\x12\x10\n" +
+	"\fOVERRUN_NONE\x10\x00\x12\x10\n" +
+	"\fOVERRUN_LATE\x10\x01\x12\x13\n" +
+	"\x0fOVERRUN_STOPPED\x10\x02*b\n" +
+	"\aCleanup\x12\x10\n" +
+	"\fCLEANUP_NONE\x10\x00\x12\x12\n" +
+	"\x0eCLEANUP_UNDONE\x10\x01\x12\x18\n" +
+	"\x14CLEANUP_UNDONE_SETUP\x10\x02\x12\x17\n" +
+	"\x13CLEANUP_OUTSTANDING\x10\x03B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_run_proto_rawDescOnce sync.Once
@@ -1624,45 +1790,53 @@ func file_scheduler_record_run_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_run_proto_rawDescData
 }
 
-var file_scheduler_record_run_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_scheduler_record_run_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
 var file_scheduler_record_run_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_scheduler_record_run_proto_goTypes = []any{
 	(RunState)(0),         // 0: perigee.record.v1.RunState
-	(OutcomeState)(0),     // 1: perigee.record.v1.OutcomeState
-	(*Run)(nil),           // 2: perigee.record.v1.Run
-	(*CopyPause)(nil),     // 3: perigee.record.v1.CopyPause
-	(*RunResources)(nil),  // 4: perigee.record.v1.RunResources
-	(*Progress)(nil),      // 5: perigee.record.v1.Progress
-	(*Outcome)(nil),       // 6: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil), // 7: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),    // 8: perigee.record.v1.FailedItem
-	(*Parent)(nil),        // 9: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),  // 10: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),     // 11: perigee.record.v1.KeptItems
-	(*Estimate)(nil),      // 12: perigee.record.v1.Estimate
-	nil,                   // 13: perigee.record.v1.Run.ParametersEntry
-	nil,                   // 14: perigee.record.v1.Run.EnvEntry
+	(RunStop)(0),          // 1: perigee.record.v1.RunStop
+	(RunReach)(0),         // 2: perigee.record.v1.RunReach
+	(OutcomeState)(0),     // 3: perigee.record.v1.OutcomeState
+	(Overrun)(0),          // 4: perigee.record.v1.Overrun
+	(Cleanup)(0),          // 5: perigee.record.v1.Cleanup
+	(*Run)(nil),           // 6: perigee.record.v1.Run
+	(*CopyPause)(nil),     // 7: perigee.record.v1.CopyPause
+	(*RunResources)(nil),  // 8: perigee.record.v1.RunResources
+	(*Progress)(nil),      // 9: perigee.record.v1.Progress
+	(*Outcome)(nil),       // 10: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil), // 11: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),    // 12: perigee.record.v1.FailedItem
+	(*Parent)(nil),        // 13: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),  // 14: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),     // 15: perigee.record.v1.KeptItems
+	(*Estimate)(nil),      // 16: perigee.record.v1.Estimate
+	nil,                   // 17: perigee.record.v1.Run.ParametersEntry
+	nil,                   // 18: perigee.record.v1.Run.EnvEntry
 }
 var file_scheduler_record_run_proto_depIdxs = []int32{
 	0,  // 0: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	13, // 1: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	14, // 2: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	4,  // 3: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	9,  // 4: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	10, // 5: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	5,  // 6: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	3,  // 7: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
-	6,  // 8: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	1,  // 9: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	7,  // 10: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	8,  // 11: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	0,  // 12: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	11, // 13: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	17, // 1: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	1,  // 2: perigee.record.v1.Run.stop:type_name -> perigee.record.v1.RunStop
+	18, // 3: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	8,  // 4: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	13, // 5: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	14, // 6: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	9,  // 7: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	2,  // 8: perigee.record.v1.Run.reach:type_name -> perigee.record.v1.RunReach
+	7,  // 9: perigee.record.v1.Run.copy_pause:type_name -> perigee.record.v1.CopyPause
+	10, // 10: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	3,  // 11: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	4,  // 12: perigee.record.v1.Outcome.overrun:type_name -> perigee.record.v1.Overrun
+	11, // 13: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	12, // 14: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	0,  // 15: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	5,  // 16: perigee.record.v1.ResolvedTask.cleanup:type_name -> perigee.record.v1.Cleanup
+	15, // 17: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_run_proto_init() }
@@ -1676,7 +1850,7 @@ func file_scheduler_record_run_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_run_proto_rawDesc), len(file_scheduler_record_run_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      6,
 			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -75,14 +75,15 @@ func (c *checks) runWritten(before, after *record.Run) {
 // hasLostRetries reports whether a run that has failed may end without its remaining retries: it was replaced, or its
 // workflow stopped it when its task had just failed.
 func (c *checks) hasLostRetries(before, after *record.Run) bool {
-	if !after.Cancel || after.Failures == 0 || after.Failures > after.Retries {
+	if !after.IsStopping() || after.Failures == 0 || after.Failures > after.Retries {
 		return false
 	}
 	if after.Parent == nil {
-		return after.Replaced
+		return after.Stop == record.RunStop_RUN_STOP_REPLACED
 	}
 	workflow, _ := c.w.journal.decoded[record.RunKey(after.Parent.Job, after.Parent.Run)].(*record.Run)
-	return workflow.GetReplaced() || after.Failures > before.Failures || before.State.Terminal()
+	isReplaced := workflow.GetStop() == record.RunStop_RUN_STOP_REPLACED
+	return isReplaced || after.Failures > before.Failures || before.State.Terminal()
 }
 
 // checkRunChange checks that a finished run does not change its state, and that failures are counted.

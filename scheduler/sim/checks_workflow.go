@@ -182,7 +182,7 @@ func (c *checks) checkChildDeleted(r *record.Run) {
 		return
 	}
 	w := c.workflowRun(r.Parent.Job, r.Parent.Run)
-	if w != nil && !w.rec.State.Terminal() && !w.rec.Cancel && c.w.journal.job(r.Job) != nil {
+	if w != nil && !w.rec.State.Terminal() && !w.rec.IsStopping() && c.w.journal.job(r.Job) != nil {
 		c.fail("the tasks of a run stay as long as the run: %s of %s is gone, and run %s of %s continues",
 			r.Id, r.Job, w.rec.Id, w.rec.Job)
 	}

@@ -111,7 +111,7 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 		}
 		switch f.outcome(name) {
 		case outcomeOpen:
-			if !w.Cancel {
+			if !w.IsStopping() {
 				c.fail("a run ends after its tasks: run %s of %s is %v, and %s has not ended:\n%s",
 					w.Id, w.Job, w.State, name, f)
 			}
@@ -122,16 +122,17 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 			failedTask = name
 		}
 	}
-	failedBeforeReplacement := w.Replaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
-	cancelCounts := w.Cancel && !f.wasCancelledInTeardown()
+	isReplaced := w.Stop == record.RunStop_RUN_STOP_REPLACED
+	failedBeforeReplacement := isReplaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
+	cancelCounts := w.IsStopping() && !f.wasCancelledInTeardown()
 	isCancelled := cancelCounts || f.staysCancelled()
-	stoppedByRestore := isCancelled && w.Restored
+	stoppedByRestore := isCancelled && w.Stop == record.RunStop_RUN_STOP_RESTORED
 	mustFail := w.TimedOut || failedBeforeReplacement || stoppedByRestore || !isCancelled && failedTask != ""
 	c.checkTeardownRan(f)
 	switch {
 	case (w.State == runCancelled) != (isCancelled && !mustFail), (w.State == runFailed) != mustFail:
 		c.fail("a run ends as its tasks do: run %s of %s is %v (%s), cancelled: %v, and its bad task is %q",
-			w.Id, w.Job, w.State, w.Reason, w.Cancel, failedTask)
+			w.Id, w.Job, w.State, w.Reason, w.IsStopping(), failedTask)
 	case w.TimedOut:
 		c.w.cover("workflow run overdue")
 	default:

@@ -247,7 +247,7 @@ func (c *checks) coverRun(before, after *record.Run) {
 	if after.Stayed && after.Resources != nil {
 		w.cover("run stays on a deploy that allows its size")
 	}
-	if after.Cancel && !before.Cancel {
+	if after.IsStopping() && !before.IsStopping() {
 		switch {
 		case strings.HasPrefix(after.Reason, "replaced by"):
 			w.cover("cron run replaced")

@@ -102,7 +102,7 @@ func (f *workflowRun) outcome(task string) outcome {
 		return outcomeOpen
 	case len(list) == 0 && state == record.OutcomeState_OUTCOME_STATE_SKIPPED:
 		return outcomeSkipped
-	case s != nil, incomplete && recorded.GetStopped(),
+	case s != nil, incomplete && recorded.GetOverrun() == record.Overrun_OVERRUN_STOPPED,
 		len(list) == 0 && state >= record.OutcomeState_OUTCOME_STATE_CANCELLED:
 		return outcomeFailed
 	case incomplete:
@@ -139,7 +139,9 @@ func (f *workflowRun) trigger(task string) outcome {
 		n[outcomes[need]]++
 	}
 	when := f.spec.Tasks[task].When
-	endedLate := func(need string) bool { return outcomes[need] != outcomeOpen && f.recorded(need).GetOverran() }
+	endedLate := func(need string) bool {
+		return outcomes[need] != outcomeOpen && f.recorded(need).GetOverrun() != record.Overrun_OVERRUN_NONE
+	}
 	hasFailure := n[outcomeFailed] > 0 || slices.ContainsFunc(needs, endedLate)
 	starts := len(needs) == 0 || when == api.WhenFailed && hasFailure
 	if !starts && n[outcomeOpen] > 0 ||
@@ -285,9 +287,10 @@ func (f *workflowRun) stuckReason(paused bool) string {
 		team := api.JobKey(f.rec.Job).Team()
 		pool, _ := f.c.w.journal.decoded[record.PoolKey(team+"/"+t.Pool)].(*record.Pool)
 		switch {
-		case f.recorded(name) == nil && !f.rec.Cancel && f.trigger(name) != outcomeOpen:
+		case f.recorded(name) == nil && !f.rec.IsStopping() && f.trigger(name) != outcomeOpen:
 			return fmt.Sprintf("%s of run %s of %s could be decided, and is not", name, f.rec.Id, f.rec.Job)
-		case paused, f.rec.Cancel, f.recorded(name) == nil, f.recorded(name).GetStopped(),
+		case paused, f.rec.IsStopping(), f.recorded(name) == nil,
+			f.recorded(name).GetOverrun() == record.Overrun_OVERRUN_STOPPED,
 			len(f.children[name]) >= f.expectedRuns(name), t.Limit > 0 && active >= t.Limit,
 			f.override(name) != nil, pool != nil && f.c.poolUsage(pool.Name) >= int(pool.Slots):
 			continue

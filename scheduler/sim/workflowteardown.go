@@ -23,7 +23,7 @@ func newTeardown(setups []string) *api.WorkflowTask {
 func (f *workflowRun) teardownTrigger() outcome {
 	isActive := func(r *record.Run) bool { return !r.State.Terminal() }
 	for _, setup := range f.needs(teardownName) {
-		mayStart := !f.rec.Cancel && f.outcome(setup) == outcomeOpen
+		mayStart := !f.rec.IsStopping() && f.outcome(setup) == outcomeOpen
 		if mayStart || slices.ContainsFunc(f.children[setup], isActive) {
 			return outcomeOpen
 		}

@@ -13,8 +13,7 @@ import (
 type Task struct {
 	*Node
 	State   State
-	Stopped bool                  // by the run's timeout
-	Overran bool                  // it had not ended by that timeout
+	Overrun record.Overrun
 	Detail  *record.OutcomeDetail // never nil; must not be changed
 	Runs    []*record.Run         // in the order of their items
 	Settled *record.ResolvedTask  // nil if there is none
@@ -58,7 +57,7 @@ func (g *Graph) Recorded(zone *time.Location, w *record.Run, runs map[string][]*
 	for _, o := range w.Progress.GetTasks() {
 		if int(o.Task) < len(g.byRank) && int(o.State) < len(stateNames) {
 			t := all[g.byRank[o.Task].Index]
-			t.State, t.Stopped, t.Overran, t.Detail = State(o.State), o.Stopped, o.Overran, o.Detail
+			t.State, t.Overrun, t.Detail = State(o.State), o.Overrun, o.Detail
 		}
 	}
 	return all
@@ -90,22 +89,22 @@ func (t *Task) IsQueued() bool { return t.State == Running && len(t.Runs) == 0 }
 
 // StartsNoMore reports whether the items that have not started never will. w is the task's run.
 func (t *Task) StartsNoMore(w *record.Run) bool {
-	return t.State.Ended() || t.Stopped || t.IsCancelledBy(w) || t.Settled.GetState().Terminal()
+	return t.State.Ended() || t.Overrun == StoppedAsLate || t.IsCancelledBy(w.Stop) || t.Settled.GetState().Terminal()
 }
 
 // Reason explains the task's state. all has the tasks of its run w.
 func (t *Task) Reason(w *record.Run, all []*Task) string {
 	hasNotStarted := t.State == Waiting || t.IsQueued()
-	isStarved := w.Reason != "" && !w.TimedOut && !w.Cancel
+	isStarved := w.Reason != "" && !w.TimedOut && !w.IsStopping()
 	switch {
-	case t.State == Waiting && w.StartedAt == 0, hasNotStarted && t.IsCancelledBy(w), t.IsQueued() && isStarved:
+	case t.State == Waiting && w.StartedAt == 0, hasNotStarted && t.IsCancelledBy(w.Stop), t.IsQueued() && isStarved:
 		return w.Reason
 	case t.IsQueued() && t.Task.Pool != "":
 		return "waits for the pool " + t.Task.Pool
 	case hasNotStarted:
 		var awaited []string
 		for _, n := range t.Needs {
-			if all[n.Index].State == Waiting && n.IsCancelledBy(w) {
+			if all[n.Index].State == Waiting && n.IsCancelledBy(w.Stop) {
 				continue
 			}
 			if t.State == Waiting && !all[n.Index].State.Ended() {

@@ -32,7 +32,7 @@ func (t *Tally) SoFar(w *record.Run) Result {
 	switch {
 	case t.Overran, t.OverranEarlier:
 		return RunTimedOut
-	case w.Cancel && t.Cancelled, t.staysCancelled(w):
+	case w.IsStopping() && t.Cancelled, t.staysCancelled(w):
 		return RunCancelled
 	}
 	return t.byStates()
@@ -52,11 +52,11 @@ func (t *Tally) byStates() Result {
 
 // Result returns the result of a run whose tasks have all ended.
 func (g *Graph) Result(w *record.Run, t *Tally) Result {
-	isCancelled := w.Cancel && (t.Cancelled || len(g.Teardowns) == 0)
+	isCancelled := w.IsStopping() && (t.Cancelled || len(g.Teardowns) == 0)
 	switch {
 	case t.Overran, isCancelled && w.TimedOut:
 		return RunTimedOut
-	case w.Replaced && t.Failed, w.Restored && t.Cancelled: // nobody has decided to do without the run
+	case w.Stop == StopReplaced && t.Failed, w.Stop == StopRestored && t.Cancelled: // nobody has dismissed the run
 		return RunFailed
 	case isCancelled, t.staysCancelled(w):
 		return RunCancelled

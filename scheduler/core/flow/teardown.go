@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/big"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -15,15 +16,23 @@ func (n *Node) IsTeardown() bool { return n != nil && len(n.Setups) > 0 }
 // IsSetup reports whether a teardown undoes the task.
 func (n *Node) IsSetup() bool { return len(n.Teardowns) > 0 }
 
-// IsCancelledBy reports whether a run has a cancellation that applies to the task.
-func (n *Node) IsCancelledBy(w *record.Run) bool {
-	return w.Cancel && (!n.IsTeardown() || w.SkipTeardowns)
-}
-
 // NeedsTeardown reports whether a resolved setup still has resources, or a resolved teardown is outstanding. s may be
 // nil.
 func NeedsTeardown(s *record.ResolvedTask) bool {
-	return s.GetOutstanding() || s.GetState() == record.RunState_RUN_STATE_SUCCEEDED && !s.Undone
+	hasResult := s.GetState() == record.RunState_RUN_STATE_SUCCEEDED
+	return s.GetCleanup() == Outstanding || hasResult && !IsUndone(s)
+}
+
+// WithTeardownsOutstanding returns the resolved tasks of an active run, so that all its unfinished teardowns run. After
+// a restore, nobody knows which setups were launched.
+func (g *Graph) WithTeardownsOutstanding(w *record.Run) []*record.ResolvedTask {
+	resolved := slices.Clone(w.Resolved)
+	for _, t := range g.Recorded(time.UTC, w, nil) {
+		if t.IsTeardown() && !t.State.Ended() && t.Settled == nil {
+			resolved = append(resolved, &record.ResolvedTask{Task: t.Name, Cleanup: Outstanding})
+		}
+	}
+	return resolved
 }
 
 func decideTeardown(n *Node, stateOf func(*Node) Decision) Decision {
@@ -114,13 +123,13 @@ func (g *Graph) UndoneSetups(resolved []*record.ResolvedTask) *UndoneSetups {
 	u := &UndoneSetups{upstream: make([]big.Int, len(g.Nodes))}
 	for i, n := range g.Nodes {
 		s, set := succeeded[n.Name], &u.upstream[i]
-		if isVouchedFor := s.GetBy() != "" && !s.Undone; isVouchedFor {
+		if isVouchedFor := s.GetBy() != "" && !IsUndone(s); isVouchedFor {
 			continue
 		}
 		for _, need := range n.Needs {
 			set.Or(set, &u.upstream[need.Index])
 		}
-		if s.GetUndone() && s.WasSetup {
+		if s.GetCleanup() == UndoneSetup {
 			set.SetBit(set, len(u.setups), 1)
 			u.setups = append(u.setups, n)
 		}

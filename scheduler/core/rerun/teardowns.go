@@ -20,9 +20,9 @@ func hasRun(t *flow.Task) bool { return len(t.Runs) > 0 || t.State == flow.Succe
 func (p *planner) findUndone() {
 	p.undone, p.undoneSetups = map[string]bool{}, map[string]bool{}
 	for _, t := range p.Tasks {
-		if t.Settled.GetUndone() {
+		if flow.IsUndone(t.Settled) {
 			p.undone[t.Name] = true
-			p.undoneSetups[t.Name] = p.undoneSetups[t.Name] || t.Settled.WasSetup
+			p.undoneSetups[t.Name] = p.undoneSetups[t.Name] || t.Settled.Cleanup == flow.UndoneSetup
 		}
 		teardown := t.Node
 		if !teardown.IsTeardown() {
@@ -44,7 +44,10 @@ func (p *planner) withUndone(s *record.ResolvedTask) *record.ResolvedTask {
 		return s
 	}
 	s = proto.CloneOf(s)
-	s.Undone, s.WasSetup = true, p.undoneSetups[s.Task]
+	s.Cleanup = flow.Undone
+	if p.undoneSetups[s.Task] {
+		s.Cleanup = flow.UndoneSetup
+	}
 	return s
 }
 
@@ -55,7 +58,7 @@ func (p *planner) isOutstanding(n *flow.Node) bool {
 		return true
 	}
 	if p.Earlier.StartedAt == 0 {
-		return t.Settled.GetOutstanding()
+		return t.Settled.GetCleanup() == flow.Outstanding
 	}
 	return t.State == flow.Failed || t.State == flow.Cancelled
 }
@@ -65,7 +68,7 @@ func (p *planner) outstanding(n *flow.Node, keepsItems bool) *record.ResolvedTas
 	if !p.isOutstanding(n) {
 		return nil
 	}
-	s := &record.ResolvedTask{Task: n.Name, Outstanding: true}
+	s := &record.ResolvedTask{Task: n.Name, Cleanup: flow.Outstanding}
 	if t := p.earlierTask(n); keepsItems && n.Task.Each != nil && t.State != flow.Succeeded {
 		s.Kept = p.keepItems(t)
 	}
@@ -107,7 +110,7 @@ func (p *planner) keptForTeardowns() (kept []*record.ResolvedTask) {
 // withOverrun returns a kept or carried task with a record of whether it was too slow, so that a retried teardown is
 // told the same outcome as before.
 func (p *planner) withOverrun(s *record.ResolvedTask, t *flow.Task) *record.ResolvedTask {
-	wasTooSlow := t.Overran && t.Detail.ReadyAt != 0
+	wasTooSlow := t.Overrun != flow.InTime && t.Detail.ReadyAt != 0
 	s = proto.CloneOf(s)
 	s.Overran = wasTooSlow || p.Earlier.TeardownsOnly && t.Settled.GetOverran()
 	return s

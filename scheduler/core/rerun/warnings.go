@@ -115,7 +115,7 @@ func (p *planner) removedTeardownWarnings() []string {
 func (w Workflow) staleInputWarnings(kept []*record.ResolvedTask) []string {
 	isKept := map[string]bool{}
 	for _, s := range kept {
-		isKept[s.Task] = s.By == "" && !s.Outstanding
+		isKept[s.Task] = s.By == "" && s.Cleanup != flow.Outstanding
 	}
 	for _, t := range w.Tasks {
 		n := w.Graph.Node(t.Name)

@@ -237,7 +237,7 @@ func compact(kept *record.KeptItems) *record.KeptItems {
 func withUsedValues(n *flow.Node, s *record.ResolvedTask) *record.ResolvedTask {
 	used := n.UsedValues()
 	trimmed := &record.ResolvedTask{Task: s.Task, State: s.State, By: s.By, Run: s.Run, NoItems: s.NoItems,
-		Undone: s.Undone, WasSetup: s.WasSetup, Outstanding: s.Outstanding, BeforeHandler: s.BeforeHandler,
+		Cleanup: s.Cleanup, BeforeHandler: s.BeforeHandler,
 		Overran: s.Overran, Values: flow.ParseValues(s.Values).Only(used).Text()}
 	if flow.CanKeep(n, s.Kept) {
 		kept := &record.KeptItems{Digests: s.Kept.Digests, Only: used}

@@ -43,6 +43,10 @@ func Record(m record.Message) {
 		m.Exited = m.Exited || m.ExitCode != 0
 	case *record.Run:
 		upgradeRun(m)
+	case *record.AcceptedRuns:
+		for _, r := range m.Runs {
+			upgradeFlags(r)
+		}
 	case *record.Job:
 		if m.WaitText != "" {
 			m.Wait = &record.Wait{Detail: m.WaitText}
@@ -86,9 +90,5 @@ func upgradeTask(t *record.Task) {
 
 func upgradeRun(r *record.Run) {
 	r.Stayed = r.Stayed || strings.HasPrefix(r.Reason, "stays on deploy ")
-	for _, o := range r.Progress.GetTasks() {
-		wasCutShort := o.State == record.OutcomeState_OUTCOME_STATE_RUNNING ||
-			o.State == record.OutcomeState_OUTCOME_STATE_CANCELLED
-		o.Overran = o.Overran || o.Stopped && wasCutShort
-	}
+	upgradeFlags(r)
 }

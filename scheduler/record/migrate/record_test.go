@@ -12,11 +12,6 @@ import (
 
 func TestUnmarshal_UpgradesRecords(t *testing.T) {
 	const running = record.TaskState_TASK_STATE_RUNNING
-	stopped := func(overran bool) *record.Run {
-		return &record.Run{Progress: &record.Progress{Tasks: []*record.Outcome{
-			{State: record.OutcomeState_OUTCOME_STATE_CANCELLED, Stopped: true, Overran: overran},
-			{State: record.OutcomeState_OUTCOME_STATE_SUCCEEDED, Stopped: true}}}}
-	}
 	for _, c := range []struct{ stored, want record.Message }{
 		{&record.Task{ExitCode: 3}, &record.Task{ExitCode: 3, Exited: true}},
 		{&record.Event{ExitCode: 3}, &record.Event{ExitCode: 3, Exited: true}},
@@ -24,7 +19,6 @@ func TestUnmarshal_UpgradesRecords(t *testing.T) {
 		{&record.Task{State: running, Waits: &record.TaskWaits{PresumedLost: true}},
 			&record.Task{State: running, Waits: &record.TaskWaits{}}},
 		{&record.Run{Reason: "stays on deploy 1: no"}, &record.Run{Reason: "stays on deploy 1: no", Stayed: true}},
-		{stopped(false), stopped(true)},
 		{&record.Rollout{Pause: record.RolloutPause_ROLLOUT_PAUSE_BY_PERSON, PauseReason: "it failed: slow"},
 			&record.Rollout{Pause: record.RolloutPause_ROLLOUT_PAUSE_BY_FAILURE, PauseReason: "it failed: slow"}},
 		{&record.Job{WaitText: "a", DependencyText: "b"}, &record.Job{WaitText: "a", DependencyText: "b",

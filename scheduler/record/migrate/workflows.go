@@ -34,7 +34,7 @@ func WorkflowRun(g *flow.Graph, w *record.Run, children map[string][]*record.Run
 	for _, t := range all {
 		if t.State != flow.Waiting {
 			w.Progress.Tasks = append(w.Progress.Tasks, &record.Outcome{Task: t.Rank,
-				State: record.OutcomeState(t.State), Stopped: t.Stopped, Overran: t.Overran, Detail: t.Detail})
+				State: record.OutcomeState(t.State), Overrun: t.Overrun, Detail: t.Detail})
 		}
 	}
 	return w
@@ -79,7 +79,7 @@ func reconstruct(w *record.Run, all []*flow.Task) {
 			t.State = stateOfRuns(w, t)
 		case decision.State != flow.Running:
 			t.State, t.Detail.Reason = decision.State, decision.Reason
-		case w.Cancel:
+		case w.IsStopping():
 			t.State = flow.Waiting
 		case err == nil && items.Len() == 0:
 			t.State = flow.Succeeded
@@ -141,6 +141,9 @@ func (s *snapshot) completeWorkflowRun(r *record.Run, d *deploy) {
 		for _, o := range r.Progress.Tasks {
 			o.Detail = nil
 		}
+	}
+	if r.Stop == flow.StopRestored {
+		r.Resolved = d.graph.WithTeardownsOutstanding(r)
 	}
 	trimReasons(r, d.graph)
 }

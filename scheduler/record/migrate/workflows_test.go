@@ -21,7 +21,7 @@ func fanOut() *flow.Graph {
 
 func TestWorkflowRun_HalfOfAFanOutHasNotSucceeded(t *testing.T) {
 	t.Parallel()
-	w := &record.Run{State: record.RunState_RUN_STATE_CANCELLED, Cancel: true, StartedAt: 1}
+	w := &record.Run{State: record.RunState_RUN_STATE_CANCELLED, Stop: flow.StopCancelled, StartedAt: 1}
 	first := &record.Run{State: record.RunState_RUN_STATE_SUCCEEDED, Parent: &record.Parent{Task: "load", Item: 1}}
 	tasks := progressOf(w, map[string][]*record.Run{"load": {first}})
 	require.Equal(t, flow.Cancelled, tasks[0].State)

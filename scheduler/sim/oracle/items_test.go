@@ -102,6 +102,7 @@ func (s *scenario) cancelRun(j *job) {
 	s.logf("cancel %s%s", r, fields("skip-teardowns", skipTeardowns))
 	r.skipTeardowns = r.skipTeardowns || skipTeardowns
 	s.usedSkipTeardowns[r] = s.usedSkipTeardowns[r] || skipTeardowns
+	r.replaced = false
 	r.cancel()
 	s.sendCancel(true, jobPrefix+j.name, s.ids[r], skipTeardowns)
 }

@@ -39,6 +39,7 @@ func (m *model) remove(j *job) {
 	clear(j.attention)
 	for _, r := range j.unfinished() {
 		m.reachIf(r.begun && len(r.teardowns()) > 0, "teardown: delays a removal")
+		r.replaced = false
 		r.cancel()
 	}
 }

@@ -26,7 +26,7 @@ func listRuns(runs []*record.Run) string {
 
 // warnOfStoppedRuns names the runs of workflows that the restore stops.
 func (r *restorer) warnOfStoppedRuns() {
-	runs := slices.DeleteFunc(runsBeforeTeardowns(r.State), (*record.Run).GetCancel)
+	runs := slices.DeleteFunc(runsBeforeTeardowns(r.State), (*record.Run).IsStopping)
 	if len(runs) > 0 {
 		r.warn("these runs will stop and run their teardowns, which may already have removed their results: %s. "+
 			"Afterwards, repeat them with `perigee workflow rerun`", listRuns(runs))

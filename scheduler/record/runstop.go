@@ -1,0 +1,4 @@
+package record
+
+// IsStopping reports whether a run was told to stop, for any reason. That stays so once it has ended. r may be nil.
+func (r *Run) IsStopping() bool { return r.GetStop() != RunStop_RUN_STOP_NONE }
