@@ -47,6 +47,8 @@ func Run(ctx context.Context, c Config) error {
 		shared:     newShared(background),
 		cancelExit: func() {},
 	}
+	x.termination = process.WatchTermination()
+	defer x.termination.Close()
 	x.execs = execserver.New(x.children)
 	var err error
 	x.limit, err = process.NewMemoryLimit(filepath.Base(c.Agent.Directory))
@@ -106,7 +108,7 @@ func (x *Executor) loop(ctx context.Context, reaperDone, sessionDone <-chan erro
 			}
 		case <-interrupt:
 			interrupt = nil
-			if x.shutdown("the executor received a termination signal") {
+			if x.shutdown(terminationReason) {
 				return nil
 			}
 		case err := <-reaperDone:

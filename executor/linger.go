@@ -28,6 +28,7 @@ type shared struct {
 	initProgram string               // pinnedProgram for children in any namespace
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
+	termination *process.Termination // see overruleIfTerminated
 
 	maxFree int64 // the most bytes that the sandbox's disk had available at the end of a task
 	pex     sharedPEXRoot

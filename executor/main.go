@@ -68,7 +68,7 @@ func runTask() error {
 	// The reader of stderr may disappear. Catch SIGPIPE instead of ignoring it, because tasks would
 	// inherit an ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	ctx, stop := signal.NotifyContext(context.Background(), process.TerminationSignals...)
 	defer stop()
 	return Run(ctx, config)
 }

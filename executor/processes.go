@@ -24,6 +24,7 @@ func (t *task) runProcesses(ctx context.Context) (o outcome) {
 	defer t.watchUsage()()
 	sidecars, err := t.startSidecars(ctx, fail)
 	defer func() {
+		t.overruleIfTerminated(&o)
 		t.reportMainExit(&o)
 		if countLive(sidecars) > 0 {
 			t.reportBeforeSidecarsStop(o)

@@ -138,12 +138,7 @@ func readSignalHandling(pid int, s syscall.Signal) signalHandling {
 		return text
 	}
 	status, args := read("status"), strings.Split(string(read("cmdline")), "\x00")
-	inMask := func(name string) bool {
-		_, rest, _ := bytes.Cut(status, []byte("\n"+name+":\t"))
-		line, _, _ := bytes.Cut(rest, []byte("\n"))
-		mask, _ := strconv.ParseUint(string(line), 16, 64)
-		return mask&(1<<(s-1)) != 0
-	}
+	inMask := func(name string) bool { return isInMask(status, name, s) }
 	isShell := slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "zsh"}, path.Base(args[0]))
 	return signalHandling{
 		isShell:  isShell,
@@ -153,4 +148,12 @@ func readSignalHandling(pid int, s syscall.Signal) signalHandling {
 		// The kernel unblocks signals for as long as a thread waits for them.
 		mayAwait: inMask("SigBlk") || bytes.Contains(read("wchan"), []byte("sigtimedwait")),
 	}
+}
+
+// isInMask reports whether a mask in the text of /proc/PID/status has a signal.
+func isInMask(status []byte, name string, s syscall.Signal) bool {
+	_, rest, _ := bytes.Cut(status, []byte("\n"+name+":\t"))
+	line, _, _ := bytes.Cut(rest, []byte("\n"))
+	mask, _ := strconv.ParseUint(string(line), 16, 64)
+	return mask&(1<<(s-1)) != 0
 }
