@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -98,4 +99,30 @@ func TestLogs_OfAQuietTaskComeBack(t *testing.T) {
 	r := start(t, definition(`set -e; await() { until test -s $1; do sleep 0.05; done; }
 		echo before; await logs/stdout; rm -r .logs logs; await .logs/stdout.0; mkdir logs; await logs/stdout`))
 	require.Equal(t, "before\n", r.output())
+}
+
+// emptySandbox is a command that removes all files between two lines of output.
+const emptySandbox = `set -e; echo before; until test -s logs/stdout; do sleep 0.05; done; find . -mindepth 1 -delete
+	echo after; `
+
+func TestLogs_ContinueOutsideAnEmptiedFolder(t *testing.T) {
+	t.Parallel()
+	d := definition(emptySandbox + `until test -s ../.perigee-logs-task-1/.logs/stdout.0; do sleep 0.05; done
+		yes | head -15000; test -z "$(ls -A)"`)
+	d.Spec.Logs = &api.Logs{Size: 10_000, Keep: 9}
+	d.Linger = api.Duration(time.Millisecond)
+	r := start(t, withHooks(d, api.Hook{Name: "check", Command: "ls -A; echo end"}))
+	r.await("FINISHED")
+	require.Contains(t, r.file("task-1/.logs/stdout.0"), "before\nafter\ny\n", "they return at the end")
+	require.Equal(t, "end\n", r.file("task-1/.logs/check/stdout.0"))
+	require.NoDirExists(t, r.sandbox+"/.perigee-logs-task-1")
+}
+
+func TestLogs_ReturnToAnEmptiedSandboxAfterOtherFiles(t *testing.T) {
+	t.Parallel()
+	r := start(t, definition(emptySandbox+`sleep 3; test -z "$(ls -A)"; git init -q
+		until test -s .logs/stdout.0; do sleep 0.05; done; test -z "$(git status --porcelain)"`))
+	require.Equal(t, 0, r.exit())
+	r.await("FINISHED")
+	require.Equal(t, "before\nafter\n", r.file(".logs/stdout.0"))
 }

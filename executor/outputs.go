@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/upload"
+	"github.com/perigee-sched/perigee/internal/logpath"
 )
 
 // errUploadCanceled cancels the upload when the grace period of a kill runs out.
@@ -27,7 +28,7 @@ func (t *task) uploadOutputs() {
 		return
 	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
-		LogDir: logSegmentDir, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox(),
+		LogDir: logpath.Segments, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox(),
 		FailsFast: yieldsToNextTask(spec), MayResume: !containerBlocksNextTask(spec)}
 	if len(spec.Outputs) > 0 {
 		up.IsArtifact = t.unchangedArtifacts()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/internal/logpath"
 )
 
 // openSandbox finds the task's user, creates the documented directories in the sandbox, and gives the
@@ -38,13 +39,13 @@ func (t *task) openSandbox(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open the sandbox: %w", err)
 	}
-	for _, dir := range []string{"tmp", "logs", logSegmentDir} {
+	for _, dir := range []string{"tmp", "logs", logpath.Segments} {
 		if err := t.root.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("make %s in the sandbox: %w", dir, err)
 		}
 	}
 	if !user.IsCurrent() {
-		for _, dir := range []string{".", "tmp", "logs", logSegmentDir} {
+		for _, dir := range []string{".", "tmp", "logs", logpath.Segments} {
 			if err := t.root.Lchown(dir, int(user.UID), int(user.GID)); err != nil {
 				return fmt.Errorf("give the sandbox to user %s: %w", user.Name, err)
 			}
@@ -94,19 +95,19 @@ func (t *task) chooseUser(ctx context.Context) (process.User, error) {
 	return user, nil
 }
 
-// logSegmentDir holds the log files under names that do not change on rotation. Schedulers read the logs there.
-const logSegmentDir = ".logs"
-
 // logDirs are the directories of the sandbox in which the executor writes logs.
-var logDirs = []string{"logs", logSegmentDir}
+var logDirs = []string{"logs", logpath.Segments}
 
 // openLogs opens the logs of a process. The main process logs directly to the documented directories, and the others to
 // subdirectories.
 func (t *task) openLogs(name string) (*process.Logs, error) {
 	rotation := t.definition.Spec.Logs
 	options := process.LogOptions{
-		Sandbox: t.rootOnAgent(), Dir: "logs", Segments: logSegmentDir,
+		Sandbox: t.rootOnAgent(), Dir: "logs", Segments: logpath.Segments,
 		Owner: t.user, Size: int64(rotation.Size), Keep: rotation.Keep,
+	}
+	if t.hasFolder {
+		options.Refuge = logpath.Refuge(t.config.Agent.Sandbox)
 	}
 	if target, err := options.Sandbox.Readlink(options.Dir); err == nil && filepath.IsLocal(target) {
 		options.Dir = filepath.Clean(target) // an artifact may have such a link
@@ -126,6 +127,19 @@ func (t *task) openLogs(name string) (*process.Logs, error) {
 		t.activeLogs = append(t.activeLogs, logs)
 	}
 	return logs, err
+}
+
+// returnLogsFromRefuge moves the log segments back into a sandbox from which the task has removed them. Its processes
+// have ended, so none can be disturbed.
+func (t *task) returnLogsFromRefuge() {
+	if !t.hasFolder {
+		return
+	}
+	sandbox := t.config.Agent.Sandbox
+	refuge := logpath.Refuge(sandbox)
+	if os.Rename(filepath.Join(refuge, logpath.Segments), filepath.Join(sandbox, logpath.Segments)) == nil {
+		_ = os.Remove(refuge) // or it is deleted with the Mesos sandbox
+	}
 }
 
 // explainEscape returns an error's message, with the cause if it is about a path that leads out of the sandbox. The

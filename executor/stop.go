@@ -155,6 +155,7 @@ func (t *task) killRemaining() error {
 // revokes access to the files. It reports whether the cleanup is complete.
 func (t *task) tearDown() (ok bool) {
 	err := errors.Join(t.killRemaining(), t.removeSecrets())
+	t.returnLogsFromRefuge()
 	t.uploadOutputs()
 	t.removals.Wait()
 	if t.removalFailed.Load() {

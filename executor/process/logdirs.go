@@ -13,6 +13,8 @@ type logDirs struct {
 	files, segments *os.Root
 	// isParked means that files is parkingDir.
 	isParked bool
+	// isInRefuge means that segments is below LogOptions.Refuge.
+	isInRefuge bool
 }
 
 // parkingDir, below the segments, stands in for a directory of files that the task has removed. If that were created
@@ -21,14 +23,26 @@ const parkingDir = ".parked"
 
 // openDirs opens the directories that the log's paths lead to now.
 func (o LogOptions) openDirs() (d logDirs, err error) {
-	d.segments, err = o.makeDir(o.Segments)
+	home := o // of the segments
+	if isRemoved := o.lacksSegmentsTop(); isRemoved && o.Refuge != "" {
+		if home.Sandbox, err = o.openRefuge(); err != nil {
+			return d, err
+		}
+		defer home.Sandbox.Close()
+		d.isInRefuge = true
+	} else if isRemoved {
+		if err := o.recreateSegmentsTop(); err != nil {
+			return d, err
+		}
+	}
+	d.segments, err = home.makeDir(o.Segments)
 	if err != nil {
 		return d, err
 	}
 	d.files, err = o.openDir(o.Dir)
 	if err != nil {
 		d.isParked = true
-		d.files, err = o.makeDir(path.Join(o.Segments, parkingDir))
+		d.files, err = home.makeDir(path.Join(o.Segments, parkingDir))
 	}
 	if err != nil {
 		d.segments.Close()

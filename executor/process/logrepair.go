@@ -20,7 +20,7 @@ func (f *logFile) checkPeriodically() {
 	if f.checker == nil {
 		return
 	}
-	if f.wasDamaged {
+	if f.wasDamaged && !f.mustStayEmpty() {
 		f.repair()
 	}
 	f.wasDamaged = f.isDamaged()
@@ -31,7 +31,14 @@ func (f *logFile) isDamaged() bool { return f.hasLostSegment() || f.hasLostDir()
 
 // hasLostSegment reports whether schedulers can no longer find the current file.
 func (f *logFile) hasLostSegment() bool {
-	return f.segments != nil && !hasFile(f.Sandbox, path.Join(f.Segments, segmentName(f.name, f.offset)), f.identity)
+	if f.segments == nil {
+		return false
+	}
+	name := segmentName(f.name, f.offset)
+	if f.dirs.isInRefuge && f.lacksSegmentsTop() {
+		return !hasFile(f.dirs.segments, name, f.identity)
+	}
+	return !hasFile(f.Sandbox, path.Join(f.Segments, name), f.identity)
 }
 
 // hasLostDir reports whether the files belong in another directory by now.

@@ -23,9 +23,11 @@ type LogOptions struct {
 	Dir string
 	// Segments is the directory that receives a stable hard link to each file; see logSegments.
 	Segments string
-	Owner    User
-	Size     int64 // maximum size of a file in bytes
-	Keep     int   // number of files for each of stdout and stderr, including the current one
+	// Refuge, if set, is a directory outside Sandbox that stands in for it once the task has removed Segments.
+	Refuge string
+	Owner  User
+	Size   int64 // maximum size of a file in bytes
+	Keep   int   // number of files for each of stdout and stderr, including the current one
 }
 
 // logStream copies from a pipe to a file.

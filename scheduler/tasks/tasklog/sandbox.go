@@ -24,6 +24,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/internal/libprocess"
+	"github.com/perigee-sched/perigee/internal/logpath"
 	"github.com/perigee-sched/perigee/internal/network"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -64,6 +65,7 @@ type Sandbox struct {
 	url    string // of the agent
 	host   string
 	dir    string // virtual path of the directory
+	refuge string // see logpath.Refuge; "" unless dir is a folder
 	// Volumes are those of the task's spec. Persistent ones are not served.
 	Volumes []api.Volume
 }
@@ -79,6 +81,9 @@ func NewSandbox(client *http.Client, framework string, t *record.Task) (*Sandbox
 	// The latter is a folder in a reused executor's sandbox.
 	if !strings.Contains(box.dir, "/executors/"+t.Id+"/runs/") && path.Base(box.dir) != t.Id {
 		box.dir = "/frameworks/" + framework + "/executors/" + t.Id + "/runs/latest"
+	}
+	if path.Base(box.dir) == t.Id {
+		box.refuge = logpath.Refuge(box.dir)
 	}
 	return box, nil
 }
@@ -130,10 +135,19 @@ func (b *Sandbox) get(ctx context.Context, endpoint, file string, query url.Valu
 	if err := b.CheckServed(file); err != nil {
 		return nil, err
 	}
+	resp, err := b.getIn(ctx, b.dir, endpoint, file, query)
+	if top, _, _ := strings.Cut(file, "/"); isMissing(err) && top == segmentDir && b.refuge != "" {
+		return b.getIn(ctx, b.refuge, endpoint, file, query)
+	}
+	return resp, err
+}
+
+// getIn is get for a file below any directory of the agent.
+func (b *Sandbox) getIn(ctx context.Context, dir, endpoint, file string, query url.Values) (*http.Response, error) {
 	if query == nil {
 		query = url.Values{}
 	}
-	query.Set("path", strings.TrimSuffix(b.dir+"/"+file, "/"))
+	query.Set("path", strings.TrimSuffix(dir+"/"+file, "/"))
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url+"/files/"+endpoint+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, newError(BadAgent, "agent %s has no usable address: %v", b.host, err)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // An agent whose kernel has pages of 64 KiB, as on arm64, returns up to 1 MiB unless it is asked for less.
@@ -44,4 +46,24 @@ func TestSandbox_ReadsFromAgentsWithLargePages(t *testing.T) {
 		require.EqualValues(t, 16, at)
 		require.Equal(t, file[16:16+maxRead], string(data))
 	}
+}
+
+func TestSandbox_FindsSegmentsThatLeftTheFolder(t *testing.T) {
+	t.Parallel()
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Query().Get("path") {
+		case "/sandbox/.perigee-logs-t1/.logs":
+			_ = json.NewEncoder(w).Encode([]agentFile{{Path: "/sandbox/.perigee-logs-t1/.logs/stdout.0", Size: 3}})
+		case "/sandbox/.perigee-logs-t1/.logs/stdout.0":
+			_ = json.NewEncoder(w).Encode(map[string]any{"data": "hi\n", "offset": 0})
+		default:
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	defer agent.Close()
+	box, err := NewSandbox(NewClient(nil), "f1", &record.Task{Id: "t1", AgentUrl: agent.URL, Sandbox: "/sandbox/t1"})
+	require.NoError(t, err)
+	data, _, err := (&segmentLog{stream: "stdout"}).next(t.Context(), box)
+	require.NoError(t, err)
+	require.Equal(t, "hi\n", string(data))
 }

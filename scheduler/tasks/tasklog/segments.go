@@ -8,13 +8,15 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/perigee-sched/perigee/internal/logpath"
 )
 
 const (
 	logDir = "logs"
 	// segmentDir holds hard links to the log files, with names that rotation does not change:
 	// stdout.POSITION.
-	segmentDir = ".logs"
+	segmentDir = logpath.Segments
 	// agentPage is the number of bytes that an agent returns per read, if there are that many.
 	agentPage = 64 << 10
 	// maxListings bounds the attempts to find a position while the log is being rotated.
