@@ -206,6 +206,7 @@ type Report struct {
 	// container's limit, which Mesos never lowers.
 	KeepsLimit bool `json:"keeps_limit,omitempty"`
 	// Outputs is the number of files uploaded when the task ended, and NoOutputs the number that failed to upload.
+	// Any of the latter fails a run. Executors of release 7f30900c also count matches that are no regular files.
 	Outputs   int `json:"outputs,omitempty"`
 	NoOutputs int `json:"no_outputs,omitempty"`
 	// Values is set with Outcome and at the end: a JSON object of the strings in $PERIGEE_VALUES, by name.

@@ -24,16 +24,19 @@ func (t *task) uploadOutputs() {
 	if u == nil {
 		if len(spec.Outputs) > 0 {
 			t.outputs = &api.Outputs{Problem: "the outputs were not uploaded: no store is configured (outputs.url)"}
+			t.lostOutputs = len(spec.Outputs)
 		}
 		return
 	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
 		LogDir: logpath.Segments, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox(),
-		FailsFast: yieldsToNextTask(spec), MayResume: !containerBlocksNextTask(spec)}
+		FailsFast: yieldsToNextTask(spec), MayResume: !containerBlocksNextTask(spec),
+		AwaitsScheduler: t.definition.Run != "" && len(spec.Outputs) > 0}
 	if len(spec.Outputs) > 0 {
 		up.IsArtifact = t.unchangedArtifacts()
 	}
 	t.runUpload(up.Run)
+	t.lostOutputs = up.CountLost(t.outputs)
 	if up.CanResume() && t.budget.hasTimeLeft(time.Now()) {
 		t.pausedUpload = &up
 	}
@@ -69,9 +72,13 @@ func (t *task) runUpload(send func(context.Context) *api.Outputs) {
 }
 
 // yieldsToNextTask reports whether the job's next task, which may wait for the end of this one, matters more than the
-// upload. The outputs of a run are its result.
+// upload. Only logs are given up for it: an instance's outputs yield if their upload can be resumed, and those of a run
+// are its result.
 func yieldsToNextTask(spec *api.Spec) bool {
-	return spec.Kind == api.KindService || (spec.Kind == api.KindCron && len(spec.Outputs) == 0)
+	if len(spec.Outputs) == 0 {
+		return spec.Kind == api.KindService || spec.Kind == api.KindCron
+	}
+	return spec.Kind == api.KindService && !containerBlocksNextTask(spec)
 }
 
 // containerBlocksNextTask reports whether the job's next task may need something that Mesos frees only when the
@@ -89,10 +96,9 @@ func (t *task) addUploadResult(r *api.Report, o *outcome) {
 	for _, f := range t.outputs.Files {
 		if f.Error == "" {
 			r.Outputs++
-		} else {
-			r.NoOutputs++
 		}
 	}
+	r.NoOutputs = t.lostOutputs
 	if t.outputs.Problem != "" {
 		o.message += "; " + t.outputs.Problem
 	}

@@ -107,6 +107,7 @@ echo 3 > ../tmp/junk; echo no > ../other; exit 3`), "shots/**", "**/junk", "none
 	require.Equal(t, []string{"files/shots/a/100% ü", "files/shots/inside", "files/shots/new\nline", "index.json"},
 		s.names())
 	require.Equal(t, 3, end.report.Outputs)
+	require.Zero(t, end.report.NoOutputs)
 	require.NotContains(t, end.Message, "outputs", "links, pipes and patterns without files are no failures")
 	all := s.index(t)
 	require.Empty(t, all.Problem)
@@ -133,12 +134,12 @@ func TestOutputs_FailuresAreReported(t *testing.T) {
 		if r.URL.Path != "/store/files/a" {
 			return false
 		}
-		w.WriteHeader(http.StatusInsufficientStorage)
+		w.WriteHeader(http.StatusRequestEntityTooLarge)
 		return true
 	})
 	end := start(t, withOutputs(definition("echo 1 > a; echo 2 > b"), "?"), withSchedulers(s.URL)).await("FINISHED")
 	require.Equal(t, []string{"files/b", "index.json"}, s.names())
-	require.Contains(t, end.Message, "; 1 of 2 outputs were not uploaded: a: the store returned 507")
+	require.Contains(t, end.Message, "; 1 of 2 outputs were not uploaded: a: the store returned 413")
 	require.Equal(t, 1, end.report.Outputs)
 	require.Equal(t, 1, end.report.NoOutputs)
 }

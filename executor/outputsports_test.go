@@ -16,5 +16,9 @@ func TestOutputs_OnlyMappedFixedPortsBlockTheNextTask(t *testing.T) {
 	} {
 		spec := api.Spec{Ports: []string{"http"}, PortMappings: map[string]api.PortMapping{"http": port}}
 		require.Equal(t, blocks, containerBlocksNextTask(&spec), "%+v", port)
+		spec.Kind = api.KindService
+		require.True(t, yieldsToNextTask(&spec), "logs always yield")
+		spec.Outputs = []string{"dump"}
+		require.Equal(t, !blocks, yieldsToNextTask(&spec), "outputs yield only if their upload can be resumed")
 	}
 }

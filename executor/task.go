@@ -36,6 +36,7 @@ type task struct {
 	values     string                                                          // see collectValues
 	// Uploaded at the end; nil if there are none.
 	outputs      *api.Outputs
+	lostOutputs  int            // see api.Report.NoOutputs
 	pausedUpload *upload.Upload // see resumeUpload; usually nil
 	*shared
 

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
 // findOutputs returns the files that match the patterns, and whether there were more than can be uploaded.
@@ -77,9 +78,10 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 		case isLinkInPattern(globs, name, entry) && u.leadsToDirectory(name):
 			add(name, nil, linkToDirectory, false)
 		case err != nil:
-			add(name, nil, reason(err), true)
+			isStrayLink := entry.Type() == fs.ModeSymlink && !isNamed(globs, name)
+			add(name, nil, reason(err), isStrayLink)
 		case info.IsDir():
-			add(name, nil, linkToDirectory, true)
+			add(name, nil, linkToDirectory, !isNamed(globs, name) || !u.hidesDirectory(globs, name, entry))
 		case !matches:
 		case !info.Mode().IsRegular():
 			add(name, nil, "it is not a regular file", true)
@@ -142,7 +144,7 @@ func (u *Upload) findLogs() (found []*file) {
 			return nil // the task may have written here
 		}
 		info, err := entry.Info()
-		if err != nil || len(found) == api.MaxOutputs {
+		if err != nil || len(found) == api.MaxOutputs || name == process.GitIgnoreFile {
 			return nil
 		}
 		logPath := path.Join(u.LogDir, name)

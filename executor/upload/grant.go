@@ -36,7 +36,8 @@ func (s *sender) requestGrants(ctx context.Context, files ...*file) ([]api.Uploa
 			break
 		}
 		s.setLastError(err)
-		if errors.As(err, new(*leader.Rejection)) || time.Since(start) > retryWindow {
+		isOutOfRetries := !s.AwaitsScheduler && time.Since(start) > retryWindow
+		if errors.As(err, new(*leader.Rejection)) || isOutOfRetries {
 			s.abort(err)
 			return nil, err
 		}

@@ -26,6 +26,12 @@ func isLinkInPattern(globs api.OutputGlobs, name string, entry fs.DirEntry) bool
 	})
 }
 
+// isNamed reports whether a pattern is the very path of a file. A link that only a wildcard matches, such as the
+// interpreter in a virtual environment, is no output that the job has asked for.
+func isNamed(globs api.OutputGlobs, name string) bool {
+	return slices.Contains(globs, api.OutputGlob{Glob: name})
+}
+
 // resolve returns the target of a symbolic link that ends inside the sandbox, and any other name unchanged.
 func (u *Upload) resolve(name string) string {
 	if _, err := u.Sandbox.Readlink(name); err != nil {

@@ -22,7 +22,7 @@ func (u *Upload) Resume(ctx context.Context) *api.Outputs {
 
 func (u *Upload) resume(ctx context.Context, c clients) *api.Outputs {
 	u.FailsFast = false
-	for _, f := range u.found.unsent() {
+	for _, f := range unsent(u.found.queued()) {
 		f.Error = ""
 	}
 	index, _ := u.sendAll(ctx, c)
@@ -34,7 +34,7 @@ func (u *Upload) holdGrants(ctx context.Context, c clients) error {
 	ctx, cancel := context.WithTimeout(ctx, fastRetryWindow)
 	defer cancel()
 	s := &sender{Upload: u, clients: c}
-	files := append(u.found.unsent(), &file{object: api.OutputIndex})
+	files := append(unsent(u.found.queued()), &file{object: api.OutputIndex})
 	held := map[string]api.UploadGrant{}
 	for batch := range slices.Chunk(files, api.MaxUploadBatch) {
 		grants, err := s.requestGrants(ctx, batch...)

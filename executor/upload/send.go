@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// concurrency is the number of parallel uploads. More would need more memory.
+	// concurrency is the number of parallel uploads of a sender. More would need more memory.
 	concurrency = 4
 	// retryWindow is how long a request is retried, not counting the time in which data flows. It is short because
 	// during an outage every finished task in the cluster holds its resources for this long.

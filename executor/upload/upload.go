@@ -44,6 +44,9 @@ type Upload struct {
 	FailsFast bool
 	// MayResume makes Run prepare for Resume when it gives up that way.
 	MayResume bool
+	// AwaitsScheduler retries requests for grants until the upload's timeout. While no scheduler is up, no other task
+	// could use the resources that this one keeps.
+	AwaitsScheduler bool
 
 	found      inventory
 	deadline   time.Time                  // of the files, for Run and Resume together
@@ -53,12 +56,26 @@ type Upload struct {
 // inventory is the files that an upload has found.
 type inventory struct {
 	outputs, logs []*file
-	truncated     bool    // there are more outputs
-	queue         []*file // those that can be uploaded, in the order for that
+	truncated     bool // there are more outputs
+	// Those that can be uploaded, in the order for that.
+	outputQueue, logQueue []*file
 }
 
-func (in *inventory) unsent() []*file {
-	return slices.DeleteFunc(slices.Clone(in.queue), (*file).isStored)
+func (in *inventory) queued() []*file { return slices.Concat(in.logQueue, in.outputQueue) }
+
+func unsent(files []*file) []*file { return slices.DeleteFunc(slices.Clone(files), (*file).isStored) }
+
+// CountLost returns how many outputs an index of this upload lacks. Those beyond api.MaxOutputs count as one.
+func (u *Upload) CountLost(index *api.Outputs) (lost int) {
+	for i, f := range u.found.outputs { // in the order of the index
+		if index.Files[i].Error != "" && !f.skipped {
+			lost++
+		}
+	}
+	if u.found.truncated {
+		lost++
+	}
+	return lost
 }
 
 const (
@@ -80,7 +97,7 @@ func (u *Upload) newClients() clients {
 		CheckRedirect: redirect.Never,
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-			MaxIdleConnsPerHost: concurrency, ExpectContinueTimeout: time.Second, WriteBufferSize: 32 << 10,
+			MaxIdleConnsPerHost: 2 * concurrency, ExpectContinueTimeout: time.Second, WriteBufferSize: 32 << 10,
 		},
 	}}
 }
@@ -107,9 +124,11 @@ func (u *Upload) findAll() (in inventory) {
 	if u.Logs {
 		in.logs = u.findLogs()
 	}
+	slices.SortFunc(in.outputs, func(a, b *file) int { return strings.Compare(a.Path, b.Path) })
+	in.logQueue = in.logs
+	in.outputQueue = slices.DeleteFunc(slices.Clone(in.outputs), func(f *file) bool { return f.Error != "" })
 	// Small files go first, so that a timeout loses as few files as possible.
-	slices.SortStableFunc(in.outputs, func(a, b *file) int { return cmp.Compare(a.Size, b.Size) })
-	in.queue = slices.DeleteFunc(slices.Concat(in.logs, in.outputs), func(f *file) bool { return f.Error != "" })
+	slices.SortStableFunc(in.outputQueue, func(a, b *file) int { return cmp.Compare(a.Size, b.Size) })
 	return in
 }
 
@@ -119,12 +138,16 @@ func (u *Upload) sendAll(ctx context.Context, c clients) (index *api.Outputs, is
 	filesCtx, cancel := context.WithDeadlineCause(ctx, deadline,
 		fmt.Errorf("the upload took longer than %s (outputs.timeout)", u.Within))
 	defer cancel()
-	isStoreDown = u.send(filesCtx, c, found.unsent()...)
+	// Logs have their own sender, so that their failures neither abort nor delay the outputs.
+	isDownForLogs := make(chan bool, 1)
+	go func() { isDownForLogs <- u.send(filesCtx, c, unsent(found.logQueue)...) }()
+	isStoreDown = u.send(filesCtx, c, unsent(found.outputQueue)...)
+	isStoreDown = <-isDownForLogs || isStoreDown
 	index = u.newIndex(found.outputs, found.logs, found.truncated)
 	if len(found.outputs)+len(found.logs) == 0 {
 		return index, false
 	}
-	if !slices.ContainsFunc(found.queue, (*file).isStored) {
+	if !slices.ContainsFunc(found.queued(), (*file).isStored) {
 		if u.FailsFast && isStoreDown {
 			return index, true
 		}
@@ -149,7 +172,6 @@ func (u *Upload) newIndex(files, logs []*file, truncated bool) *api.Outputs {
 		problems = append(problems,
 			fmt.Sprintf("more than %d files match outputs: the others were not uploaded", api.MaxOutputs))
 	}
-	slices.SortFunc(files, func(a, b *file) int { return strings.Compare(a.Path, b.Path) })
 	var failed []*file
 	for _, f := range files {
 		index.Files = append(index.Files, f.Output)

@@ -44,6 +44,7 @@ var (
 type fakeStore struct {
 	fault               fault
 	result              *api.Outputs
+	lost                int // before a Resume
 	elapsed, resumedFor time.Duration
 
 	mu               sync.Mutex
@@ -133,6 +134,7 @@ func runUpload(t *testing.T, files int, f fault, options ...func(*Upload)) *fake
 		start, client := time.Now(), &http.Client{Transport: s}
 		s.result = u.run(ctx, clients{client, client})
 		s.elapsed = time.Since(start)
+		s.lost = u.CountLost(s.result)
 		if u.CanResume() {
 			s.result = u.resume(ctx, clients{store: client}) // schedulers would refuse
 			s.resumedFor = time.Since(start) - s.elapsed
@@ -173,7 +175,7 @@ func TestRun_RetriesWithANewGrant(t *testing.T) {
 		errorResponse{403, "InvalidAccessKeyId", ""}:              2,
 		errorResponse{400, "EntityTooLarge", ""}:                  1,
 		errorResponse{404, "NoSuchBucket", ""}:                    1,
-		errorResponse{507, "", ""}:                                1,
+		errorResponse{507, "", ""}:                                4,
 	} {
 		s := runUpload(t, 1, func(object string, _ int, req *http.Request) error {
 			if object == api.OutputIndex || req.URL.RawQuery == "grant=4" {
@@ -306,4 +308,60 @@ func TestResume_GivesUp(t *testing.T) {
 func hang(_ string, _ int, req *http.Request) error {
 	<-req.Context().Done()
 	return req.Context().Err()
+}
+
+func withLogs(t *testing.T, n int) func(*Upload) {
+	return func(u *Upload) {
+		u.Logs, u.LogDir = true, "log"
+		require.NoError(t, u.Sandbox.Mkdir("log", 0o700))
+		for i := range n {
+			require.NoError(t, u.Sandbox.WriteFile(fmt.Sprint("log/stdout.", i), nil, 0o600))
+		}
+	}
+}
+
+func TestRun_LostLogsCostNoOutput(t *testing.T) {
+	for _, err := range []error{errDenied, errBusy} {
+		s := runUpload(t, 2, failPrefix(api.OutputLogs, err), withLogs(t, 20))
+		require.Equal(t, []string{"000", "001"}, s.indexed(t))
+		require.Zero(t, s.lost)
+	}
+}
+
+func TestRun_CountsLostOutputs(t *testing.T) {
+	s := runUpload(t, 1, failPrefix("", errBusy), withLogs(t, 4))
+	require.Equal(t, 1, s.lost)
+	require.InDelta(t, 75, s.elapsed.Seconds(), 5, "logs and outputs share the minute")
+
+	works := failPrefix("none", nil)
+	require.Equal(t, 2, runUpload(t, 2, failPrefix(api.OutputIndex, errDenied)).lost)
+	require.Equal(t, 1, runUpload(t, 2, works, func(u *Upload) { u.Size = 1000 }).lost)
+	require.Equal(t, 1, runUpload(t, api.MaxOutputs+1, works).lost)
+	require.Zero(t, runUpload(t, 0, works).lost)
+	for _, target := range []string{"/bin/sh", t.TempDir(), "dir"} {
+		for pattern, lost := range map[string]int{"link": 1, "l*": 0} {
+			s := runUpload(t, 0, works, func(u *Upload) {
+				u.Patterns = []string{pattern}
+				require.NoError(t, u.Sandbox.Mkdir("dir", 0o700))
+				require.NoError(t, u.Sandbox.Symlink(target, "link"))
+			})
+			require.Equal(t, lost, s.lost, "%s to %s", pattern, target)
+		}
+	}
+}
+
+func TestRun_AwaitsASchedulerUntilItsTimeout(t *testing.T) {
+	for outage, lost := range map[time.Duration]int{9 * time.Minute: 0, 11 * time.Minute: 1} {
+		start := sync.OnceValue(time.Now)
+		s := runUpload(t, 1, failPrefix("none", nil), func(u *Upload) {
+			u.AwaitsScheduler = true
+			u.FindLeader = func(context.Context, bool) (string, error) {
+				if time.Since(start()) < outage {
+					return "", errors.New("no leader")
+				}
+				return "http://scheduler.invalid", nil
+			}
+		})
+		require.Equal(t, lost, s.lost)
+	}
 }

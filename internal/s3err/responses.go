@@ -81,7 +81,7 @@ var rules = []rule{
 	{status: http.StatusRequestURITooLong, class: retry.Final, perObject: true},
 	{status: http.StatusUnprocessableEntity, class: retry.Final, perObject: true},
 	{status: http.StatusNotImplemented, class: retry.Final},
-	{status: http.StatusInsufficientStorage, class: retry.Final, advice: "free space in the store"},
+	{status: http.StatusInsufficientStorage, class: retry.Transient, advice: "free space in the store"},
 	{status: any5xx, class: retry.Transient},
 }
 
