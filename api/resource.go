@@ -210,7 +210,7 @@ type Task struct {
 
 	Stopping  string            `json:"stopping,omitempty"`  // why the task is being stopped
 	Message   string            `json:"message,omitempty"`   // details of the state, for people
-	Reason    string            `json:"reason,omitempty"`    // Mesos's reason for the state
+	Reason    string            `json:"reason,omitempty"`    // Mesos's reason for the state, or `OUTPUTS_LOST`
 	Agent     string            `json:"agent,omitempty"`     // Mesos's ID of the agent that runs the task
 	Host      string            `json:"host,omitempty"`      // host name of the agent that runs the task
 	Ports     map[string]uint32 `json:"ports,omitempty"`     // ports on the host, by their names in the spec

@@ -29,7 +29,7 @@ const (
 	maxItemsInput = 64 << 20
 	// MaxRequestInput limits the total bytes that the runs of one request store: parameters, variables and resolved
 	// tasks, including any inherited from earlier runs.
-	MaxRequestInput = 8 << 20
+	MaxRequestInput = api.MaxRunsInput
 
 	// Maximum encoding overhead of a map entry, a resolved task, an outcome, its detail and an item.
 	entryOverhead    = 12
