@@ -24,6 +24,7 @@ type runFlags struct {
 	retries    int
 	deploy     uint32
 	each       string
+	acceptRows []int
 	wait       bool
 	logs       bool
 	timeout    time.Duration
@@ -67,6 +68,8 @@ table, the columns resources.cpus, resources.memory and so on do that for each r
 	c.Flags().IntVar(&f.count, "count", 1, "how many runs to start")
 	c.Flags().StringVar(&f.each, "each", "", "start a run for each line of a file, as NAME=FILE with the name of a "+
 		"parameter, or for each row of a CSV file that names the parameters in its first line; - is stdin")
+	c.Flags().IntSliceVar(&f.acceptRows, "accept-row", nil, "with --each, accept the row in this line, although it "+
+		"looks like a title, a header or totals, or has an ambiguous number; may be repeated")
 	addResourceFlags(c)
 	c.Flags().IntVar(&f.priority, "priority", 0, "priority instead of the job's")
 	c.Flags().IntVar(&f.retries, "retries", 0, "retries instead of the job's")
@@ -104,10 +107,12 @@ func (f runFlags) newRun(cmd *cobra.Command) (api.NewRun, error) {
 		return run, usageErrorf("--count %d: it must be from 1 to %d", f.count, api.MaxRunsPerCall)
 	case f.each != "" && (f.count > 1 || f.logs):
 		return run, usageErrorf("--each starts its own number of runs: leave out --count and --logs")
+	case f.each == "" && len(f.acceptRows) > 0:
+		return run, usageErrorf("--accept-row is for the file of --each: add that, or leave it out")
 	case f.logs && f.count > 1:
 		return run, usageErrorf("--logs is for one run: leave out --count, or read them with `perigee logs JOB/RUN`")
 	}
-	return run, nil
+	return run, checkInputOfCopies(run, f.count)
 }
 
 func startRuns(ctx context.Context, o *output, c *client.Client, job string, run api.NewRun, f runFlags) error {

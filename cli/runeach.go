@@ -7,11 +7,9 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -22,44 +20,61 @@ import (
 
 // eachRow is a run in the file of --each.
 type eachRow struct {
-	values map[string]string // by column
-	source string            // FILE:LINE
+	values     map[string]string // by column
+	file       string
+	line       int
+	followsGap bool // see eachTable.isAtGap
 }
 
-// readEach returns the parameters of the runs that --each describes. arg is NAME=FILE, for a file with a value on each
-// line, or FILE, for a CSV table whose first line names the parameters.
-func readEach(arg string, in io.Reader) (rows []eachRow, skipped int, err error) {
-	name, file, perLine := strings.Cut(arg, "=")
-	if !perLine {
-		file = arg
+func (row eachRow) source() string { return fmt.Sprintf("%s:%d", row.file, row.line) }
+
+// loadEach reads the file of --each. arg is NAME=FILE, for a file with a value on each line, or FILE, for a CSV table
+// whose first line names the parameters.
+func loadEach(arg string, in io.Reader) (*eachTable, error) {
+	t := &eachTable{file: arg}
+	if name, file, isList := strings.Cut(arg, "="); isList {
+		t.listName, t.file = name, file
 	}
-	var data []byte
-	if file == "-" {
-		file = "stdin"
-		data, err = io.ReadAll(in)
-	} else {
-		data, err = os.ReadFile(file)
-	}
+	data, err := readEachFile(t.file, in)
 	if err != nil {
-		return nil, 0, usageErrorf("--each: %v", err)
+		return nil, err
 	}
 	if data, err = strict.ToUTF8(data); err != nil {
-		return nil, 0, usageErrorf("--each %s: %v", arg, err)
+		return nil, err
 	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	if perLine {
-		for i, line := range strings.Split(text, "\n") {
-			if !isBlank(line) {
-				rows = append(rows, eachRow{map[string]string{name: line}, fmt.Sprintf("%s:%d", file, i+1)})
-			}
+	if t.file == "-" {
+		t.file = "stdin"
+	}
+	t.text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	return t, nil
+}
+
+// warnings returns what parse has skipped.
+func (t *eachTable) warnings() (all []string) {
+	if t.emptyRows > 0 {
+		all = append(all, "--each: skipped "+english.Count(t.emptyRows, "row")+" without values")
+	}
+	if n := len(t.extraHeaders); n > 0 {
+		line := t.extraHeaders[0]
+		all = append(all, fmt.Sprintf("--each: skipped %s, the first in line %d, %s; --accept-row %d would start a run for it",
+			english.Count(n, "header"), line, t.quote(line), line))
+	}
+	return all
+}
+
+// newRuns returns the run of each row.
+func (t *eachTable) newRuns(common api.NewRun) (runs []api.NewRun, err error) {
+	runs = make([]api.NewRun, len(t.rows))
+	size := 0
+	for i, row := range t.rows {
+		if runs[i], err = row.newRun(common); err != nil {
+			return nil, usageErrorf("--each: %v", err)
 		}
-	} else if rows, skipped, err = readTable(file, text); err != nil {
-		return nil, 0, usageErrorf("--each %s: %v", arg, err)
+		if size += runs[i].InputSize(); size > api.MaxRunsInput {
+			return nil, tooMuchInput(len(runs), i)
+		}
 	}
-	if len(rows) == 0 {
-		return nil, 0, usageErrorf("--each %s: the file describes no runs", arg)
-	}
-	return rows, skipped, nil
+	return runs, nil
 }
 
 // newRun returns the run of a row. Its values replace those of the flags, except for empty resources.
@@ -73,8 +88,8 @@ func (row eachRow) newRun(run api.NewRun) (api.NewRun, error) {
 		case !isResource:
 			parameters[column] = value
 		case strings.TrimSpace(value) != "":
-			if err := own.Set(name, withDecimalPoint(value)); err != nil {
-				return run, fmt.Errorf("%s: %s: %w", row.source, column, err)
+			if err := own.Set(name, value); err != nil {
+				return run, fmt.Errorf("%s: %s: %w", row.source(), column, err)
 			}
 		}
 	}
@@ -84,27 +99,34 @@ func (row eachRow) newRun(run api.NewRun) (api.NewRun, error) {
 
 // startEach starts the runs that --each describes.
 func startEach(ctx context.Context, a *app, c *client.Client, job string, run api.NewRun, f runFlags) error {
-	rows, skipped, err := readEach(f.each, a.In)
+	table, err := loadEach(f.each, a.In)
+	if err != nil {
+		return usageErrorf("--each %s: %v", f.each, err)
+	}
+	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	defer cancel()
+	spec, err := specForRuns(ctx, c, job)
 	if err != nil {
 		return err
 	}
-	if skipped > 0 {
-		a.warn("--each: skipped " + english.Count(skipped, "row") + " without values")
+	if spec != nil {
+		table.parameters = spec.Parameters
 	}
-	normalizeFloats(ctx, c, job, rows)
+	table.accepted = f.acceptRows
+	if err := table.parse(); err != nil {
+		return usageErrorf("--each %s: %v", f.each, err)
+	}
+	a.output.warn(table.warnings()...)
+	rows := table.rows
 	isNewGroup := run.Group == ""
 	if isNewGroup {
 		run.Group = defaultRunGroupName(a.now())
 	}
-	runs := make([]api.NewRun, len(rows))
-	for i, row := range rows {
-		if runs[i], err = row.newRun(run); err != nil {
-			return usageErrorf("--each: %v", err)
-		}
+	runs, err := table.newRuns(run)
+	if err != nil {
+		return err
 	}
-	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
-	defer cancel()
-	if err := checkAllRuns(ctx, c, job, runs); err != nil {
+	if err := checkAllRuns(spec, runs); err != nil {
 		return locateRows(err, rows, 0)
 	}
 	ids, warnings, err := c.StartManyRunsWithWarnings(ctx, job, runs, client.WriteOptions{})
@@ -121,20 +143,25 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 		run.Group, f.timeout)
 }
 
-// checkAllRuns rejects the first invalid run, if the runs need several requests. The scheduler checks only one request
-// at a time, and would have started the runs before it.
-func checkAllRuns(ctx context.Context, c *client.Client, job string, runs []api.NewRun) error {
-	if len(runs) <= api.MaxRunsPerCall {
-		return nil
-	}
+// specForRuns returns the spec of a job. It returns nil if the scheduler rejects the request, since the request for the
+// runs then reports what applies to it.
+func specForRuns(ctx context.Context, c *client.Client, job string) (*api.Spec, error) {
 	j, err := c.Job(ctx, job)
 	if isRejection(err) || err == nil && j.Spec == nil {
-		return nil // the request for the runs reports what applies to it
+		return nil, nil
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	spec := j.Spec.WithDefaultsOf(j.Defaults)
+	return new(j.Spec.WithDefaultsOf(j.Defaults)), nil
+}
+
+// checkAllRuns rejects the first invalid run, if the runs need several requests. The scheduler checks only one request
+// at a time, and would have started the runs before it. spec may be nil.
+func checkAllRuns(spec *api.Spec, runs []api.NewRun) error {
+	if spec == nil || len(runs) <= api.MaxRunsPerCall {
+		return nil
+	}
 	for i, run := range runs {
 		_, problems := spec.BindParameters(run.Parameters)
 		problems = append(problems, spec.CheckRunResources(run.Resources)...)
@@ -147,25 +174,6 @@ func checkAllRuns(ctx context.Context, c *client.Client, job string, runs []api.
 		}
 	}
 	return nil
-}
-
-// normalizeFloats replaces decimal commas in the values of float parameters. Other values are text, and stay as they are.
-func normalizeFloats(ctx context.Context, c *client.Client, job string, rows []eachRow) {
-	parameters := sync.OnceValue(func() map[string]api.Parameter {
-		j, err := c.Job(ctx, job)
-		if err != nil || j.Spec == nil {
-			return nil // the scheduler rejects a float with a comma
-		}
-		return j.Spec.Parameters
-	})
-	for _, row := range rows {
-		for column, value := range row.values {
-			number := withDecimalPoint(value)
-			if number != value && parameters()[column].Type == api.ParameterFloat {
-				row.values[column] = number
-			}
-		}
-	}
 }
 
 // runLocation matches the location of a run in a request.
@@ -182,7 +190,7 @@ func locateRows(err error, rows []eachRow, started int) error {
 	locate := func(text string) string {
 		if match := runLocation().FindStringSubmatch(text); match != nil {
 			if n, err := strconv.Atoi(match[1]); err == nil && n < len(pending) {
-				return joinNonEmpty(": ", pending[n].source, text[len(match[0]):])
+				return joinNonEmpty(": ", pending[n].source(), text[len(match[0]):])
 			}
 		}
 		return text
@@ -193,7 +201,7 @@ func locateRows(err error, rows []eachRow, started int) error {
 	}
 	if started > 0 {
 		problem.Detail = fmt.Sprintf("%d of %d runs were started, but none from %s on: %s",
-			started, len(rows), pending[0].source, problem.Detail)
+			started, len(rows), pending[0].source(), problem.Detail)
 	}
 	return problem
 }

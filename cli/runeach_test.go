@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,7 +28,7 @@ func TestEach_ErrorsNameTheLine(t *testing.T) {
 		{"-", "n\n1\n2\n", 0, invalid("body.runs[1]"), "invalid\n  stdin:3: no number"},
 		{"n=-", "1\n", 0, invalid("runs[7]"), "invalid\n  runs[7]: no number"},
 	} {
-		rows, _, err := readEach(test.from, strings.NewReader(test.input))
+		rows, err := readEach(test.from, test.input)
 		require.NoError(t, err)
 		require.EqualError(t, locateRows(test.err, rows, test.started), test.want)
 	}
@@ -37,7 +36,7 @@ func TestEach_ErrorsNameTheLine(t *testing.T) {
 
 func TestEach_RowsHaveResources(t *testing.T) {
 	t.Parallel()
-	rows, _, err := readEach("-", strings.NewReader("cpus,resources.cpus,resources.memory\na,,\nb,4,\nc,,512\n"))
+	rows, err := readEach("-", "cpus,resources.cpus,resources.memory\na,,\nb,4,\nc,,512\n")
 	require.NoError(t, err)
 	flags := api.NewRun{Resources: &api.RunResources{CPUs: new(2.0), GPUs: new(0)}}
 	for i, want := range []string{"cpus=2,gpus=0", "cpus=4,gpus=0"} {
