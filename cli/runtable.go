@@ -22,6 +22,8 @@ const (
 	byteOrderMark  = "\ufeff"
 	// maxColumns is the most named columns, which is more than the parameters and resources of any job.
 	maxColumns = 200
+	// maxLineSize bounds the memory for the cells of a line. It is more than the input of any run.
+	maxLineSize = 1 << 20
 	// maxTitleLines is how far down a header is looked for.
 	maxTitleLines = 20
 )
@@ -117,6 +119,12 @@ func (t *eachTable) readList() error {
 // readTable reads a table. It skips empty lines, empty columns without a name, rows whose cells are all blank, and
 // repetitions of the header.
 func (t *eachTable) readTable() error {
+	for line := range strings.Lines(t.text) {
+		if len(line) > maxLineSize {
+			return fmt.Errorf("the line %q is longer than %d MiB, which is too much for a run", strict.Shorten(line),
+				maxLineSize>>20)
+		}
+	}
 	text, headerLine, err := t.fromHeader()
 	if err != nil {
 		return err

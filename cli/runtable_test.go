@@ -68,14 +68,15 @@ func columnOf(rows []eachRow, name string) (values []string) {
 func TestEach_RejectsAnAmbiguousTable(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"a,b/1,2/3":       `line 3, "3": it has only 1 cell, and none for b`,
-		"a/0,75":          `line 2, "0,75": column 2 has a value, but no name in the header`,
-		"March/a,b/1,2":   `the header is line 1, "March"`,
-		"sep=,/a,A/1,2":   `line 2, "a,A": the header must name each parameter once, and column 2 is "a" again`,
-		"a/1/\ufeffb/2":   `line 3, "b": another file begins here`,
-		"a,b/1,2/b,a/3,4": `line 3, "b,a": another file begins here`,
-		"a,b/,":           "the file describes no runs",
-		"":                "the file describes no runs",
+		"a,b/1,2/3":                      `line 3, "3": it has only 1 cell, and none for b`,
+		"a/0,75":                         `line 2, "0,75": column 2 has a value, but no name in the header`,
+		"March/a,b/1,2":                  `the header is line 1, "March"`,
+		"sep=,/a,A/1,2":                  `line 2, "a,A": the header must name each parameter once, and column 2 is "a" again`,
+		"a/1/\ufeffb/2":                  `line 3, "b": another file begins here`,
+		"a,b/1,2/b,a/3,4":                `line 3, "b,a": another file begins here`,
+		strings.Repeat(",", maxLineSize): "is longer than 1 MiB",
+		"a,b/,":                          "the file describes no runs",
+		"":                               "the file describes no runs",
 	} {
 		_, err := readEach("-", linesOfRows(text))
 		require.ErrorContains(t, err, want)
