@@ -63,7 +63,8 @@ func PushGuest(w *World, change func(*registrytest.Image)) string {
 
 // PushTools returns the name of an image without a USER, which has a shell and dd.
 func PushTools(w *World) string {
-	image := program.ImageWithCommands(w, "/bin/sh", "/bin/sleep", "/bin/cat", "/bin/dd", "/usr/bin/tty")
+	image := program.ImageWithCommands(w, "/bin/sh", "/bin/sleep", "/bin/cat", "/bin/dd", "/bin/ls", "/bin/rm",
+		"/usr/bin/tty")
 	image.User = "" // so that tasks run as root
 	name, _ := registrytest.Start(w).Push("tools:1", image)
 	return name
