@@ -111,9 +111,11 @@ type StartRuns struct {
 	Runs []NewRun `json:"runs"` // runs to start, in this order
 	// Only checks whether the runs would be accepted, and starts none.
 	Plan bool `json:"plan,omitempty"`
-	// Leaves out each rerun whose earlier run already has a rerun in the same group, so that concurrent callers repeat
-	// a failure once. It does not apply to workflows, which reject a second rerun.
+	// Leaves out each rerun whose earlier run already has a rerun, so that concurrent callers repeat a failure once.
 	SkipRepeated bool `json:"skip_repeated,omitempty"`
+	// Repeats a run even if its rerun is unfinished or has succeeded; otherwise the request fails with 409. It does not
+	// apply to workflows, whose reruns name the tasks to repeat.
+	Again bool `json:"again,omitempty"`
 	// ID of a run that an earlier request has started, if the runs need several requests. This request fails with 409
 	// if the group of one of its runs has been cancelled since.
 	Continues string `json:"continues,omitempty"`
@@ -136,8 +138,9 @@ type NewRun struct {
 	// Number of the deploy that the run is pinned to, even if the job is redeployed before it starts; by default each
 	// attempt uses the newest.
 	Deploy uint32 `json:"deploy,omitempty"`
-	// ID of an earlier run to rerun, with the same parameters, env, group, priority, retries and resources unless
-	// others are given.
+	// ID of an earlier run to rerun, with its parameters and env, and its group, priority, retries and resources unless
+	// others are given. With other values of parameters or env, this is a new run: it keeps no result of the earlier
+	// one, repairs no failure, and does not inherit the group.
 	RerunOf string `json:"rerun_of,omitempty"`
 }
 

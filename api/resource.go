@@ -177,6 +177,8 @@ type Run struct {
 	Values      map[string]string `json:"values,omitempty"`       // values that the run's task wrote to $PERIGEE_VALUES
 	Interval    *RunInterval      `json:"interval,omitempty"`     // time that a workflow's run covers
 	Part        *RunPart          `json:"part,omitempty"`         // workflow task that the run belongs to
+	// True when a command of the run succeeded, but its outputs were not uploaded. Nothing repeats it unasked.
+	OutputsLost bool `json:"outputs_lost,omitempty"`
 	// True when the run comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
 }

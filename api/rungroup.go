@@ -13,8 +13,8 @@ type RunGroup struct {
 	EndedAt *time.Time `json:"ended_at,omitempty"`
 	// Runs that failed and were not rerun, by ID; at most 100, and only when a single group is requested.
 	Failures []Run `json:"failures,omitempty"`
-	// True when history was not read, so that `runs` leaves out finished runs that have left the live state. Unresolved
-	// failures of a finished group count in any case.
+	// True when `failures` or a stream's `ended` lack details of runs, because those have left the live state and
+	// history cannot supply them. The counts are complete in any case.
 	LiveOnly bool `json:"live_only,omitempty"`
 	// Runs that have ended since the previous event, in the order in which they ended; only in a stream.
 	Ended []Run `json:"ended,omitempty"`
@@ -37,4 +37,26 @@ func (c RunCounts) Finished() int { return c.Succeeded + c.Failed + c.Cancelled 
 type CancelRuns struct {
 	Group  string `json:"group"`            // name of the group
 	Reason string `json:"reason,omitempty"` // why, for people
+}
+
+// RerunGroup is a request to repeat the runs of a group that failed or were cancelled, and have no rerun.
+type RerunGroup struct {
+	Group string `json:"group"` // name of the group
+	// Number of the deploy that the reruns are pinned to; by default the newest, or the one that a run was pinned to.
+	Deploy    uint32        `json:"deploy,omitempty"`
+	Resources *RunResources `json:"resources,omitempty"` // resources of the reruns, in place of those of the runs
+	// Also repeats the runs whose commands succeeded, but whose outputs were lost.
+	LostOutputs bool `json:"lost_outputs,omitempty"`
+	Plan        bool `json:"plan,omitempty"` // only checks which runs would be repeated, and starts none
+}
+
+// GroupRerun is the response to a RerunGroup.
+type GroupRerun struct {
+	Runs    []string `json:"runs"`              // IDs of the reruns that were started
+	Planned []string `json:"planned,omitempty"` // IDs of the runs that would be repeated; only for a plan
+	// How many runs were left out because their outputs were lost, and `lost_outputs` was not set.
+	OutputsLost int `json:"outputs_lost,omitempty"`
+	// How many runs cannot be repeated, because they are no longer kept. They still count in the group.
+	Expired  int      `json:"expired,omitempty"`
+	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
 }

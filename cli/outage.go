@@ -57,16 +57,20 @@ func (a *app) warnMesosAway(warning string) {
 
 // warnHistoryUnavailable warns once if err says that a stream cannot begin without history.
 func (a *app) warnHistoryUnavailable(err error) {
-	p, ok := errors.AsType[*api.Problem](err)
-	if !ok || p.Type != "urn:perigee:history-unavailable" {
+	if !isHistoryUnavailable(err) {
 		return
 	}
 	a.outages.mu.Lock()
 	defer a.outages.mu.Unlock()
 	if !a.outages.lacksHistory {
 		a.outages.lacksHistory = true
-		a.warn("waiting for the history, which may have more runs of the group: " + p.Detail)
+		a.warn("waiting for the history, which alone has this group: " + err.Error())
 	}
+}
+
+func isHistoryUnavailable(err error) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && p.Type == "urn:perigee:history-unavailable"
 }
 
 // mesosPollInterval is how often a command that waits for runs checks that Mesos is there.

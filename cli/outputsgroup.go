@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -30,31 +31,41 @@ type runOutputs struct {
 }
 
 // finishedRuns returns the finished runs of a group, failures first. A rerun replaces the run that it repeats.
-func (a *app) finishedRuns(ctx context.Context, c *client.Client, job, group string) (runs []api.Run, err error) {
-	for g, err := range c.FollowRunGroup(ctx, job, group) {
+// It also returns the state of the group, whose counts may include runs that are no longer kept.
+func finishedRuns(ctx context.Context, c *client.Client, job, group string) (runs []api.Run, g *api.RunGroup, err error) {
+	for g, err = range c.FollowRunGroup(ctx, job, group) {
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		if runs = append(runs, g.Ended...); len(runs) >= g.Runs.Finished() {
-			if n := g.Runs.Waiting + g.Runs.Running; n > 0 {
-				a.warn(fmt.Sprintf("the outputs of group %s are incomplete: %d of its runs have not finished",
-					group, n))
-			}
+		if runs = append(runs, g.Ended...); len(runs) >= g.Runs.Finished() || g.LiveOnly {
 			break
 		}
+	}
+	if g == nil {
+		return nil, nil, cmp.Or(ctx.Err(), io.ErrUnexpectedEOF)
 	}
 	rank := map[string]int{"failed": -1, "succeeded": 1}
 	slices.SortFunc(runs, func(a, b api.Run) int {
 		return cmp.Or(rank[a.State]-rank[b.State], cmp.Compare(a.ID, b.ID))
 	})
-	return runs, nil
+	return runs, g, nil
 }
 
 // groupOutputs returns the outputs of a group's finished runs, and warns about those that are missing.
 func (a *app) groupOutputs(ctx context.Context, c *client.Client, job, group string) ([]runOutputs, error) {
-	runs, err := a.finishedRuns(ctx, c, job, group)
+	runs, g, err := finishedRuns(ctx, c, job, group)
 	if err != nil {
 		return nil, err
+	}
+	missing := g.Runs.Finished() - len(runs)
+	if missing > 0 {
+		if _, err := c.PastRuns(ctx, api.HistoryFilter{Job: job, Group: group, Limit: 1}); isHistoryUnavailable(err) {
+			return nil, err
+		}
+		a.warn(fmt.Sprintf("the outputs of group %s are incomplete: %d of its runs are no longer kept", group, missing))
+	}
+	if n := g.Runs.Waiting + g.Runs.Running; n > 0 {
+		a.warn(fmt.Sprintf("the outputs of group %s are incomplete: %d of its runs have not finished", group, n))
 	}
 	results := make([]runOutputs, len(runs))
 	requests, ctx := errgroup.WithContext(ctx)

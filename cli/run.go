@@ -27,6 +27,7 @@ type runFlags struct {
 	acceptRows []int
 	wait       bool
 	logs       bool
+	again      bool // repeat a run that has a rerun
 	timeout    time.Duration
 }
 
@@ -126,7 +127,8 @@ func startRuns(ctx context.Context, o *output, c *client.Client, job string, run
 		}
 		defer w.close()
 	}
-	written, err := c.StartRuns(ctx, job, slices.Repeat([]api.NewRun{run}, f.count), client.WriteOptions{})
+	request := api.StartRuns{Runs: slices.Repeat([]api.NewRun{run}, f.count), Again: f.again}
+	written, err := c.SubmitRuns(ctx, job, request, client.WriteOptions{})
 	if err != nil {
 		return err
 	}

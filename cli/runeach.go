@@ -118,8 +118,7 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	}
 	a.output.warn(table.warnings()...)
 	rows := table.rows
-	isNewGroup := run.Group == ""
-	if isNewGroup {
+	if run.Group == "" {
 		run.Group = defaultRunGroupName(a.now())
 	}
 	runs, err := table.newRuns(run)
@@ -134,11 +133,7 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	if err != nil {
 		return locateRows(err, rows, len(ids))
 	}
-	watch := newRunGroupWatch(a.output, c, job, run.Group)
-	if isNewGroup {
-		watch.members = ids
-	}
-	err = watch.reportStarted(ctx, ids, f.wait)
+	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
 	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
 }

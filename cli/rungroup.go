@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -23,18 +22,13 @@ func defaultRunGroupName(now time.Time) string {
 // runGroupWatch follows a group of runs.
 type runGroupWatch struct {
 	*output
-	client       *client.Client
-	job, group   string
-	screen       *screen
-	began        time.Time
-	printed      time.Time // when progress was last printed without a terminal
-	unsuccessful []api.Run
-	succeeded    map[string]bool // by ID
-	total        int             // most runs that the group was known to have
-	first        *api.Run        // the first that ended
-	seen         map[string]bool // IDs of the runs that have ended
-	// The IDs of all runs, if the command has named the group itself. Otherwise history may have more.
-	members []string
+	client     *client.Client
+	job, group string
+	screen     *screen
+	began      time.Time
+	printed    time.Time // when progress was last printed without a terminal
+	failures   []api.Run // those that were printed and have no rerun, to point to their logs
+	first      *api.Run  // the first that ended
 	// Parameters with the same value in all runs seen so far, nil until there are several.
 	common map[string]string
 }
@@ -43,14 +37,12 @@ type runGroupWatch struct {
 const progressInterval = 30 * time.Second
 
 func newRunGroupWatch(o *output, c *client.Client, job, group string) *runGroupWatch {
-	return &runGroupWatch{output: o, client: c, job: job, group: group,
-		succeeded: map[string]bool{}, seen: map[string]bool{}}
+	return &runGroupWatch{output: o, client: c, job: job, group: group}
 }
 
 // reportStarted prints the runs that have started or, if wait is set, follows their group.
 func (w *runGroupWatch) reportStarted(ctx context.Context, ids []string, wait bool) error {
 	if wait {
-		w.total = len(ids)
 		return w.follow(ctx)
 	}
 	return w.show(ids, func() {
@@ -65,10 +57,7 @@ func (w *runGroupWatch) follow(ctx context.Context) error {
 	w.screen, w.began, w.printed = newScreen(w.output), w.now(), w.now()
 	defer w.screen.close()
 	defer watchMesos(ctx, w.client, w.job)()
-	g, err := w.awaitEnd(ctx, w.client.FollowLiveRunGroup(ctx, w.job, w.group))
-	if err == nil && w.needsHistory(g) {
-		g, err = w.awaitEnd(ctx, w.client.FollowRunGroup(ctx, w.job, w.group))
-	}
+	g, err := w.awaitEnd(ctx)
 	if err != nil {
 		return err
 	}
@@ -76,18 +65,9 @@ func (w *runGroupWatch) follow(ctx context.Context) error {
 	return w.reportOutcome(g)
 }
 
-// needsHistory reports whether a group that has ended may have failures that only history knows.
-func (w *runGroupWatch) needsHistory(g *api.RunGroup) bool {
-	hasFailed := g.Runs.Succeeded < g.Runs.Total
-	if !g.LiveOnly || hasFailed {
-		return false
-	}
-	return len(w.members) == 0 || slices.ContainsFunc(w.members, func(id string) bool { return !w.succeeded[id] })
-}
-
 // awaitEnd prints the states of the group, and returns the last one.
-func (w *runGroupWatch) awaitEnd(ctx context.Context, states iter.Seq2[*api.RunGroup, error]) (*api.RunGroup, error) {
-	for g, err := range states {
+func (w *runGroupWatch) awaitEnd(ctx context.Context) (*api.RunGroup, error) {
+	for g, err := range w.client.FollowRunGroup(ctx, w.job, w.group) {
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +76,6 @@ func (w *runGroupWatch) awaitEnd(ctx context.Context, states iter.Seq2[*api.RunG
 				return nil, err
 			}
 		}
-		w.total = max(w.total, g.Runs.Total)
 		w.printProgress(g)
 		if g.EndedAt != nil {
 			return g, nil
@@ -106,10 +85,6 @@ func (w *runGroupWatch) awaitEnd(ctx context.Context, states iter.Seq2[*api.RunG
 }
 
 func (w *runGroupWatch) handleEnded(r *api.Run) error {
-	if w.seen[r.ID] {
-		return nil
-	}
-	w.seen[r.ID] = true
 	if w.isJSON() {
 		if err := w.printJSONLine(r); err != nil {
 			return err
@@ -121,26 +96,15 @@ func (w *runGroupWatch) handleEnded(r *api.Run) error {
 		w.common = maps.Clone(w.first.Parameters)
 	}
 	maps.DeleteFunc(w.common, func(name, value string) bool { return r.Parameters[name] != value })
-	w.forget(r.RerunOf)
-	if r.State == "succeeded" {
-		w.succeeded[r.ID] = true
-		return nil
+	if r.RerunOf != "" {
+		w.failures = slices.DeleteFunc(w.failures, func(f api.Run) bool { return f.ID == r.RerunOf })
 	}
-	w.unsuccessful = append(w.unsuccessful, *r)
 	if !w.isJSON() && r.State == "failed" {
+		w.failures = append(w.failures, *r)
 		w.screen.printLine(w.Out, fmt.Sprintf("%s  %s  %s%s",
 			w.optionalClock(r.EndedAt), w.runLabel(r), w.state(r.State), prefixed(": ", r.Reason)))
 	}
 	return w.writeErr()
-}
-
-// forget discards the outcome of a run, because its rerun counts instead. id may be "".
-func (w *runGroupWatch) forget(id string) {
-	if id == "" {
-		return
-	}
-	delete(w.succeeded, id)
-	w.unsuccessful = slices.DeleteFunc(w.unsuccessful, func(r api.Run) bool { return r.ID == id })
 }
 
 // runLabel identifies a run by the parameters in which it differs from the others, if there are any.
@@ -182,25 +146,21 @@ func (w *runGroupWatch) printProgress(g *api.RunGroup) {
 // rerun them.
 func (w *runGroupWatch) reportOutcome(g *api.RunGroup) error {
 	took := preciseDuration(g.EndedAt.Sub(g.CreatedAt))
-	// The counts include failures whose runs have expired.
-	unsuccessful := max(len(w.unsuccessful), g.Runs.Failed+g.Runs.Cancelled)
-	// After a reconnect, the counts lack the runs that neither the live state nor that scheduler's history has.
-	succeeded := max(len(w.succeeded), g.Runs.Succeeded)
-	if unsuccessful == 0 && succeeded < w.total {
-		return failuref("the outcome of %d of %s of %s is unknown: they are no longer kept, and are not in history",
-			w.total-succeeded, english.Count(w.total, "run"), w.job)
+	if g.LiveOnly && w.isJSON() {
+		w.warn("some runs of the group are not listed: they are no longer kept, or history cannot be read")
 	}
+	unsuccessful := g.Runs.Total - g.Runs.Succeeded
 	if unsuccessful == 0 {
 		if !w.isJSON() {
 			w.printf("All %s of %s in group %s succeeded, in %s.\n",
-				english.Count(succeeded, "run"), w.job, w.group, took)
+				english.Count(g.Runs.Total, "run"), w.job, w.group, took)
 		}
 		return nil
 	}
 	text := fmt.Sprintf("%d of %s of %s did not succeed, in %s",
-		unsuccessful, english.Count(w.total, "run"), w.job, took)
-	if i := slices.IndexFunc(w.unsuccessful, func(r api.Run) bool { return r.Task != "" }); i >= 0 {
-		text += fmt.Sprintf("\n`perigee logs %s/%s` shows the output of the first", w.job, w.unsuccessful[i].ID)
+		unsuccessful, english.Count(g.Runs.Total, "run"), w.job, took)
+	if i := slices.IndexFunc(w.failures, func(r api.Run) bool { return r.Task != "" }); i >= 0 {
+		text += fmt.Sprintf("\n`perigee logs %s/%s` shows the output of the first", w.job, w.failures[i].ID)
 	}
 	return failuref("%s\n`perigee rerun %s --group %s` repeats them", text, w.job, shellQuote(w.group))
 }

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -32,11 +31,6 @@ func (l *runList) putFailuresFirst(firstPage bool) {
 	if firstPage {
 		l.Runs = slices.Concat(l.Group.Failures, l.Runs)
 	}
-}
-
-// LiveOnly reports whether the counts of any listed group may leave out older runs.
-func (l *runList) LiveOnly() bool {
-	return slices.ContainsFunc(l.Groups, func(g api.RunGroup) bool { return g.LiveOnly })
 }
 
 // maxGroupsShown is how many groups a page of runs lists.
@@ -120,78 +114,7 @@ func (s *Server) addRunPages() {
 				return "", "", err
 			}
 			return english.Plural(len(w.Runs), "run is", "runs are") + " cancelled.", v.groupPath(), nil
-		}}, &action{name: "rerun", operation: "start-runs", label: "Repeat failures",
-		explain: "Starts a new run for each run in the group that failed or was cancelled.",
-		do: func(v *visit, _ url.Values) (string, string, error) {
-			started, err := v.RepeatFailures(v.ctx(), v.job(), v.query("group"), writeOptions())
-			return english.Plural(len(started), "run has", "runs have") + " started.", v.groupPath(), err
-		}})
-	s.addActions(jobRoute,
-		&action{name: "run", operation: "start-runs", label: "Run", explain: "Starts a run with these parameters.",
-			fields: func(v *visit) ([]field, error) { return v.runFields() },
-			do: func(v *visit, form url.Values) (string, string, error) {
-				j, err := v.Job(v.ctx(), v.job())
-				if err != nil {
-					return "", "", err
-				}
-				resources, err := parseResources(form)
-				if err != nil {
-					return "", "", err
-				}
-				run := api.NewRun{Parameters: map[string]string{}, Resources: resources}
-				if id := v.query("like"); id != "" {
-					if r, err := v.runOrPast(v.job(), id); err == nil && r.EndedAt != nil {
-						run.RerunOf = id // with the same variables, group and priority
-					}
-				}
-				for name, p := range j.Spec.Parameters {
-					value := form.Get("parameter." + name)
-					if value == "" && p.Default != nil {
-						value = *p.Default // not that of the earlier run
-					}
-					run.Parameters[name] = value
-				}
-				w, err := v.StartRuns(v.ctx(), v.job(), []api.NewRun{run}, writeOptions())
-				if err != nil {
-					return "", "", err
-				}
-				return "The run has started.", pathOf("ui/jobs", v.job(), "runs", w.Runs[0]), nil
-			}})
-}
-
-// runFields returns form fields for the job's parameters and resources. They contain the values of the run in the
-// query, to run it again, or else the defaults.
-func (v *visit) runFields() ([]field, error) {
-	j, err := v.Job(v.ctx(), v.job())
-	if err != nil {
-		return nil, err
-	}
-	previous := new(api.Run)
-	if id := v.query("like"); id != "" {
-		previous, err = v.runOrPast(v.job(), id)
-		if err != nil {
-			return nil, err
-		}
-	}
-	var fields []field
-	for _, name := range slices.Sorted(maps.Keys(j.Spec.Parameters)) {
-		p := j.Spec.Parameters[name]
-		f := field{
-			Name:     "parameter." + name,
-			Label:    name,
-			Help:     p.Description,
-			Required: p.Default == nil,
-			Value:    previous.Parameters[name],
-		}
-		if p.Default != nil && f.Value == "" {
-			f.Value = *p.Default
-		}
-		if len(p.Values) > 0 {
-			f.Type, f.Options = "select", p.Values
-		}
-		fields = append(fields, f)
-	}
-	return append(fields, resourceFields(j.Spec, previous.Resources)...), nil
+		}}, rerunGroupAction(), startRunAction())
 }
 
 // groupPath returns the path of the group in the query.

@@ -3,20 +3,16 @@ package client
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
 
-// RunGroups returns the groups of a job's runs that are in the live state, newest first.
+// RunGroups returns the groups of a job's runs, newest first.
 func (c *Client) RunGroups(ctx context.Context, job string) (*api.Page[api.RunGroup], error) {
 	return getJobResource[api.Page[api.RunGroup]](ctx, c, job, runGroupsPath, nil)
 }
@@ -33,19 +29,9 @@ func (c *Client) RunGroup(ctx context.Context, job, group string) (*api.RunGroup
 // FollowRunGroup yields the progress of a group of runs, now and after each change, until all runs have ended. Each
 // run that has ended is in Ended once. It reconnects after lost connections and failovers.
 func (c *Client) FollowRunGroup(ctx context.Context, job, group string) iter.Seq2[*api.RunGroup, error] {
-	return c.followRunGroup(ctx, job, url.Values{"group": {group}})
-}
-
-// FollowLiveRunGroup is like FollowRunGroup, but does not wait while history cannot be read. It then yields states with
-// LiveOnly, which may lack failures.
-func (c *Client) FollowLiveRunGroup(ctx context.Context, job, group string) iter.Seq2[*api.RunGroup, error] {
-	return c.followRunGroup(ctx, job, url.Values{"group": {group}, "allow_live_only": {"true"}})
-}
-
-func (c *Client) followRunGroup(ctx context.Context, job string, query url.Values) iter.Seq2[*api.RunGroup, error] {
 	return func(yield func(*api.RunGroup, error) bool) {
 		seen := map[string]bool{}
-		rest := runGroupsPath + "/events?" + query.Encode()
+		rest := runGroupsPath + "/events?" + url.Values{"group": {group}}.Encode()
 		for g, err := range follow(ctx, c, job, rest, func(g *api.RunGroup) bool { return g.EndedAt != nil }) {
 			if err == nil {
 				g.Ended = slices.DeleteFunc(g.Ended, func(r api.Run) bool { return seen[r.ID] })
@@ -60,71 +46,16 @@ func (c *Client) followRunGroup(ctx context.Context, job string, query url.Value
 	}
 }
 
-// RepeatFailures starts a new run for each run of a group that failed or was cancelled, and returns the new ones.
-func (c *Client) RepeatFailures(ctx context.Context, job, group string, o WriteOptions) ([]string, error) {
-	return c.RepeatFailuresOn(ctx, job, group, 0, o)
+// RerunGroup starts a rerun for each run of a group that failed or was cancelled. Concurrent calls repeat each once.
+func (c *Client) RerunGroup(
+	ctx context.Context, job string, r api.RerunGroup, o WriteOptions,
+) (*api.GroupRerun, error) {
+	return postToJob[api.GroupRerun](ctx, c, job, runGroupsPath+"/rerun", r, o)
 }
 
-// RepeatFailuresOn is like RepeatFailures, but pins the new runs to a deploy. With 0, they use the newest, or the one
-// that the old runs were pinned to. Concurrent calls repeat each failure once. The default idempotency key depends on
-// the failures, so those of one caller return the same runs.
-func (c *Client) RepeatFailuresOn(
-	ctx context.Context, job, group string, deploy uint32, o WriteOptions,
-) ([]string, error) {
-	started, _, err := c.RepeatFailuresWith(ctx, job, group, api.NewRun{Deploy: deploy}, o)
-	return started, err
-}
-
-// RepeatFailuresWith is like RepeatFailures, but the fields that are set in changes replace those of the old runs. It
-// also returns the warnings.
-func (c *Client) RepeatFailuresWith(
-	ctx context.Context, job, group string, changes api.NewRun, o WriteOptions,
-) (started, warnings []string, err error) {
-	failures, err := c.UnsuccessfulRuns(ctx, job, group)
-	if err != nil {
-		return nil, nil, err
-	}
-	runs := RerunsOf(failures, changes)
-	key := sha256.New()
-	fmt.Fprintln(key, job)
-	if err := json.NewEncoder(key).Encode(runs); err != nil {
-		return nil, nil, err
-	}
-	if o.IdempotencyKey == "" {
-		o.IdempotencyKey = fmt.Sprintf("rerun-%.16x", key.Sum(nil))
-	}
-	return c.startInBatches(ctx, job, api.StartRuns{Runs: runs, SkipRepeated: true}, o)
-}
-
-// RerunsOf returns a rerun of each earlier run, with the fields that are set in changes.
-func RerunsOf(earlier []api.Run, changes api.NewRun) []api.NewRun {
-	runs := make([]api.NewRun, len(earlier))
-	for i := range earlier {
-		runs[i] = changes
-		runs[i].RerunOf = earlier[i].ID
-	}
-	return runs
-}
-
-// UnsuccessfulRuns returns the runs of a group that have ended without success so far, and were not repeated.
-func (c *Client) UnsuccessfulRuns(ctx context.Context, job, group string) ([]api.Run, error) {
-	var runs []api.Run
-	ended := 0
-	for g, err := range c.FollowRunGroup(ctx, job, group) {
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range g.Ended {
-			if r.State != "succeeded" {
-				runs = append(runs, r)
-			}
-		}
-		// The first messages list all runs that have ended so far.
-		if ended += len(g.Ended); ended >= g.Runs.Finished() {
-			break
-		}
-	}
-	return runs, nil
+// SubmitRuns sends one request for runs, with its options.
+func (c *Client) SubmitRuns(ctx context.Context, job string, r api.StartRuns, o WriteOptions) (*api.Written, error) {
+	return c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs", body: r}, o)
 }
 
 // StartManyRuns starts any number of runs, in as many calls as that takes. If one of them fails, it returns the runs
@@ -140,14 +71,8 @@ func (c *Client) StartManyRuns(
 func (c *Client) StartManyRunsWithWarnings(
 	ctx context.Context, job string, runs []api.NewRun, o WriteOptions,
 ) (started, warnings []string, err error) {
-	return c.startInBatches(ctx, job, api.StartRuns{Runs: runs}, o)
-}
-
-// startInBatches sends a request with any number of runs in as many calls as that takes.
-func (c *Client) startInBatches(
-	ctx context.Context, job string, r api.StartRuns, o WriteOptions,
-) (started, warnings []string, err error) {
-	key, runs, sent := o.IdempotencyKey, r.Runs, 0
+	var r api.StartRuns
+	key, sent := o.IdempotencyKey, 0
 	for batch := range slices.Chunk(runs, api.MaxRunsPerCall) {
 		if key != "" && sent > 0 { // a key stands for one request
 			o.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, key, sent)))
@@ -156,8 +81,7 @@ func (c *Client) startInBatches(
 		if len(started) > 0 {
 			r.Continues = started[0]
 		}
-		written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs", body: r}, o)
-		nameReruns(err, batch)
+		written, err := c.SubmitRuns(ctx, job, r, o)
 		if err != nil && len(started) > 0 {
 			err = fmt.Errorf("%d of %d runs were started; the others were not: %w", len(started), len(runs), err)
 		}
@@ -182,37 +106,13 @@ func appendNew(all, texts []string) []string {
 // PlanRuns returns the warnings or the error that starting runs would give, and starts none.
 func (c *Client) PlanRuns(ctx context.Context, job string, runs []api.NewRun) (warnings []string, err error) {
 	for batch := range slices.Chunk(runs, api.MaxRunsPerCall) {
-		written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs",
-			body: api.StartRuns{Runs: batch, Plan: true}}, WriteOptions{})
+		written, err := c.SubmitRuns(ctx, job, api.StartRuns{Runs: batch, Plan: true}, WriteOptions{})
 		if err != nil {
-			nameReruns(err, batch)
 			return nil, err
 		}
 		warnings = appendNew(warnings, written.Warnings)
 	}
 	return warnings, nil
-}
-
-// nameReruns replaces the indexes of reruns in the error of a request with the IDs of the runs that they repeat. Users
-// never see the list that the indexes refer to.
-func nameReruns(err error, runs []api.NewRun) {
-	var p *api.Problem
-	if !errors.As(err, &p) {
-		return
-	}
-	for i, e := range p.Errors {
-		rest, isRun := strings.CutPrefix(strings.TrimPrefix(e.Location, "body."), "runs[")
-		index, field, _ := strings.Cut(rest, "]")
-		n, err := strconv.Atoi(index)
-		if !isRun || err != nil || n < 0 || n >= len(runs) || runs[n].RerunOf == "" {
-			continue
-		}
-		p.Errors[i].Location = "run " + runs[n].RerunOf
-		if field != "" && field != ".rerun_of" {
-			p.Errors[i].Location += ", " + strings.TrimPrefix(field, ".")
-		}
-		p.Detail = strings.Replace(p.Detail, e.Location, p.Errors[i].Location, 1)
-	}
 }
 
 // CancelRuns cancels all unfinished runs of a group.

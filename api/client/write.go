@@ -215,8 +215,7 @@ func (c *Client) ScaleJob(ctx context.Context, job string, instances int, o Writ
 // StartRuns starts runs of a batch or cron job, either all or none. At most api.MaxRunsPerCall are
 // allowed.
 func (c *Client) StartRuns(ctx context.Context, job string, runs []api.NewRun, o WriteOptions) (*api.Written, error) {
-	return c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs",
-		body: api.StartRuns{Runs: runs}}, o)
+	return c.SubmitRuns(ctx, job, api.StartRuns{Runs: runs}, o)
 }
 
 // CancelRun cancels a run. A workflow's run still runs its teardowns.

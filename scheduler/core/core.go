@@ -236,6 +236,7 @@ func (c *Core) fireTimers() {
 // finish prunes old records and completes the Ready.
 func (c *Core) finish() {
 	c.retention.prune()
+	c.retention.pruneRunGroups()
 	c.oneOffs.muteEvents()
 	for _, e := range c.ready.Events {
 		boundEvent(e)

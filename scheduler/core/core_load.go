@@ -59,6 +59,7 @@ func (p *Preloader) Load(records iter.Seq2[string, Record], tracer Tracer) (*Cor
 	c.trace.cluster(Loading)
 	c.oneOffs.resumeLoans()
 	l.linkEstimates()
+	l.linkRunGroups()
 	c.webhooks.link()
 	l.linkReplies()
 	return c, nil
@@ -81,6 +82,9 @@ type loader struct {
 	runs     map[string]*run            // by key
 	runList  []*record.Run
 	taskList []*record.Task
+
+	runGroups  []*record.RunGroup
+	unrepaired []*record.UnrepairedRun
 
 	instances []*record.Instance
 	upstreams []*record.Upstreams
@@ -120,6 +124,10 @@ func (l *loader) add(key string, m Record) {
 		l.deferred = append(l.deferred, m)
 	case *record.Run:
 		l.runList = append(l.runList, m)
+	case *record.RunGroup:
+		l.runGroups = append(l.runGroups, m)
+	case *record.UnrepairedRun:
+		l.unrepaired = append(l.unrepaired, m)
 	case *record.AcceptedRuns:
 		l.accepted = append(l.accepted, m)
 	case *record.Task:

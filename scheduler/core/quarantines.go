@@ -176,6 +176,7 @@ func (qs *quarantines) removeJob(j *quarantinedJob, ifMatch *uint64) (Result, *E
 		case *record.Deploy:
 			qs.retention.sendToHistory(qs.endedDeploy(rec))
 		case *record.Job:
+			qs.abandonGroups(rec.Key)
 			qs.emit(&record.Event{Type: "job.removed", Job: rec.Key})
 		}
 	}

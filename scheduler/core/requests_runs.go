@@ -6,6 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -19,8 +20,10 @@ type StartRuns struct {
 	// Staged has the results of Stages.
 	Staged []uint64
 	Plan   bool // only check whether the runs would be accepted
-	// SkipRepeated leaves out the reruns of runs that already have a rerun in the same group.
-	SkipRepeated bool
+	// Repeat says what to do about runs that already have a rerun.
+	Repeat rungroup.Repeat
+	// Archived has the groups of the repeated runs that have no record any more.
+	Archived []rungroup.Group
 	// Continues is the ID of a run that an earlier request of the same submission has started, or "".
 	Continues string
 }
@@ -49,10 +52,9 @@ func (op StartRuns) apply(rq *requests) (Result, *Error) {
 		if err := j.checkNotCancelled(op); err != nil {
 			return Result{}, err
 		}
-		if op.SkipRepeated {
-			if op = rq.runs.withoutRepeated(j, op); len(op.Runs) == 0 {
-				return Result{Job: op.Job, Deploy: j.rec.Deploy, Revision: j.rec.Revision}, nil
-			}
+		op, err := rq.runs.resolveReruns(j, op)
+		if err != nil || len(op.Runs) == 0 {
+			return Result{Job: op.Job, Deploy: j.rec.Deploy, Revision: j.rec.Revision}, err
 		}
 		result, err := rq.runs.startRuns(j, op, rq.actor)
 		rq.note("runs", len(op.Runs))
@@ -75,13 +77,15 @@ type NewRun struct {
 	Env      map[string]string
 	Group    string // build, for fair share; "" is the job itself
 	Priority *int   // the spec's when nil
-	Retries  *int   // the spec's when nil, but 0 for a cron that is run manually
+	Retries  *int   // the spec's when nil
 	// Resources replace those of the spec. Core checks them.
 	Resources *api.RunResources
 	// Deploy pins the run to a deploy, whatever is deployed later. 0 is the newest one.
 	Deploy uint32
 	// RerunOf is the ID of the run that this one repeats. It may be in history only.
 	RerunOf string
+	// Replaces is the run that this one counts instead of: that run, or the last of its reruns that the caller knows.
+	Replaces *record.Run
 	// CountsFor is the due time that a run of a cron stands for, Unix seconds. 0 is the last one.
 	CountsFor int64
 	// Flow applies only to workflow runs.

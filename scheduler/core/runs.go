@@ -96,6 +96,10 @@ func (rn *runs) handleTaskEnd(t *task) {
 	switch {
 	case t.hasLostOutputs(): // a retry would repeat a command that has succeeded
 		rec.Failures++
+		rec.OutputsLost = true
+		if r.parent != nil && r.parent.workflow != nil {
+			rn.editRun(r.parent).OutputsLost = true
+		}
 		rn.endRun(r, runFailed, t.rec.Message)
 	case t.rec.State == taskFinished:
 		if rec.StaleValues {
@@ -148,6 +152,7 @@ func (rn *runs) endRun(r *run, state record.RunState, reason string, failedTasks
 	j.runs.remove(r)
 	rn.tenants.removeRun(r, workflowOf(rn.jobByKey, r))
 	rec.State, rec.Reason, rec.EndedAt = state, clip(reason, maxRunReason), rn.now
+	rec.OutputsLost = rec.OutputsLost && state != runSucceeded // a user may have marked the workflow's task
 	rn.recordResult(r)
 	rn.retention.retainRun(r)
 	rn.emitRunState(r, failedTasks...)
@@ -286,6 +291,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if op.Plan {
 		return result, nil
 	}
+	rn.reviveGroups(op.Archived)
 	for _, r := range replaced {
 		rn.cancelRun(r, "replaced by a rerun")
 	}
@@ -298,20 +304,18 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		n := op.Runs[i]
 		d, _ := j.deployFor(n, i)
 		spec := d.class.spec
+		rn.joinGroup(j, n)
 		rec := &record.Run{
 			Id: prefix + rn.nextID(), Env: n.Env, Group: n.Group, Priority: int32(spec.Priority), RequestedBy: actor,
 			State: state, Parameters: n.Parameters, Resources: record.NewRunResources(n.Resources),
 			Given: namesOf(n.Parameters), Deploy: d.rec.Number, Pinned: n.Deploy != 0, RerunOf: n.RerunOf,
-			OwnPriority: n.Priority != nil, OwnRetries: n.Retries != nil || spec.Kind == api.KindCron,
+			OwnPriority: n.Priority != nil, OwnRetries: n.Retries != nil, Retries: uint32(spec.Retries),
 		}
 		if n.Priority != nil {
 			rec.Priority = int32(*n.Priority)
 		}
-		switch {
-		case n.Retries != nil:
+		if n.Retries != nil {
 			rec.Retries = uint32(*n.Retries)
-		case spec.Kind == api.KindBatch:
-			rec.Retries = uint32(spec.Retries)
 		}
 		switch j.kind() {
 		case api.KindWorkflow:

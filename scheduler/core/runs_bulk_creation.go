@@ -26,7 +26,6 @@ type acceptedRuns struct {
 	records   []*record.AcceptedRuns // oldest first
 	n         int
 	byDeploy  map[uint32]int
-	byGroup   groupCounts
 	byInstant map[int64]*record.Run
 }
 
@@ -38,7 +37,6 @@ func (rn *runs) countAccepted(j *job, rec *record.AcceptedRuns, n int) {
 	}
 	for _, r := range rec.Runs {
 		a.byDeploy[r.Deploy] += n
-		a.byGroup.add(r, n)
 		if n < 0 {
 			delete(a.byInstant, r.Instant)
 		} else if r.Instant != 0 {

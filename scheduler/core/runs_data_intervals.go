@@ -181,6 +181,7 @@ func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error
 	group := "backfill-" + fs.nextID()
 	fs.runs.accept(j, n, nil, func(i int) (*record.Run, binding) {
 		instant := result.Instants[i]
+		fs.runs.joinGroup(j, NewRun{Group: group})
 		return j.withInterval(&record.Run{Id: instantID(instant) + "-" + fs.nextID(),
 			Instant: instant, Since: starts[i],
 			State: runWaiting, Deploy: j.rec.Deploy, Group: group, MaxParallel: uint32(max(op.MaxParallel, 1)),

@@ -57,7 +57,6 @@ type runList struct {
 	byInstant map[int64]*run
 	byDeploy  map[uint32]int
 	manual    map[int64]int // how many manual runs of a cron count for an instant
-	byGroup   groupCounts
 
 	// The runs that count toward the schedule's limit. Backfills have their own limit, and must not block scheduled
 	// runs.
@@ -140,9 +139,8 @@ func (l *runList) remove(r *run) {
 	l.runChain.remove(r)
 }
 
-// count adds a run to the counts by state, group and deploy if n is 1, and removes it if n is -1.
+// count adds a run to the counts by state and deploy if n is 1, and removes it if n is -1.
 func (l *runList) count(r *run, n int) {
-	l.byGroup.add(r.rec, n)
 	l.byDeploy[r.rec.Deploy] += n
 	if l.byDeploy[r.rec.Deploy] == 0 {
 		delete(l.byDeploy, r.rec.Deploy)

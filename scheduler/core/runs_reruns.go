@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -46,26 +47,72 @@ func (rn *runs) checkReruns(j *job, all []NewRun) (replaced []*run, err *Error) 
 	return replaced, nil
 }
 
-// withoutRepeated returns a request without the reruns of runs that already have a rerun in the same group. Those of a
-// workflow are left to checkReruns.
-func (rn *runs) withoutRepeated(j *job, op StartRuns) StartRuns {
-	if j.kind() == api.KindWorkflow {
-		return op
+// resolveReruns applies a request's rule for runs that already have a rerun. In the result, each rerun names the run
+// that it replaces, and those that the rule skips are left out.
+func (rn *runs) resolveReruns(j *job, op StartRuns) (StartRuns, *Error) {
+	isLeftToCheckReruns := j.kind() == api.KindWorkflow && op.Repeat != rungroup.RepeatNever
+	if isLeftToCheckReruns || !slices.ContainsFunc(op.Runs, func(n NewRun) bool { return n.Replaces != nil }) {
+		return op, nil
 	}
-	type runInGroup struct{ group, id string }
-	repeated := map[runInGroup]bool{}
+	reruns := rungroup.Reruns{}
 	rn.charge((j.runs.n + j.finished.n + j.accepted.n) / visitsPerUnit)
 	for rec := range j.allRuns {
-		if rec.RerunOf != "" {
-			repeated[runInGroup{rec.Group, rec.RerunOf}] = true
+		reruns.Add(rec)
+	}
+	kept := make([]NewRun, 0, len(op.Runs))
+	for _, n := range op.Runs {
+		if n.Replaces == nil {
+			kept = append(kept, n)
+			continue
 		}
+		last := reruns.Last(n.Replaces)
+		switch rn.decideRerun(j, op.Repeat, n, last) {
+		case rungroup.Skip:
+			op.Staged = nil // they no longer line up with the runs
+			continue
+		case rungroup.Refuse:
+			return op, alreadyRepeated(j, n.RerunOf, last)
+		case rungroup.Join:
+			n.Replaces = nil
+		case rungroup.Replace:
+			if last.Group == n.Group {
+				n.RerunOf, n.Replaces = last.Id, last
+			}
+		}
+		reruns[n.RerunOf] = &record.Run{Group: n.Group} // the request may name it again
+		kept = append(kept, n)
 	}
-	isRepeated := func(n NewRun) bool { return repeated[runInGroup{n.Group, n.RerunOf}] }
-	if slices.ContainsFunc(op.Runs, isRepeated) {
-		op.Runs = slices.DeleteFunc(slices.Clone(op.Runs), isRepeated)
-		op.Staged = nil // they no longer line up with the runs
+	op.Runs = kept
+	return op, nil
+}
+
+// decideRerun decides about a requested rerun. last is the last known run in the chain of the one that it repeats.
+func (rn *runs) decideRerun(j *job, repeat rungroup.Repeat, n NewRun, last *record.Run) rungroup.Decision {
+	g := rn.runGroups.find(j.rec.Key, n.Group)
+	isOwnGroup := g != nil && n.Replaces.Group == n.Group
+	if repeat != rungroup.RepeatNever || !isOwnGroup {
+		return repeat.Decide(n.RerunOf, last)
 	}
-	return op
+	// The group knows better than the chain, from which retention drops runs.
+	hasRerunHere := last.Id != n.RerunOf && last.Group == n.Group
+	if hasRerunHere || !g.counts(n.Replaces) {
+		return rungroup.Skip
+	}
+	return rungroup.Replace
+}
+
+// alreadyRepeated returns the error for a rerun of a run whose last rerun is unfinished or has succeeded.
+func alreadyRepeated(j *job, id string, last *record.Run) *Error {
+	const remedy = "to repeat it anyway, use --again, or `again` in the API"
+	switch {
+	case last.Id == "":
+		return conflict("two of these runs repeat run %s of %s: %s", id, j.rec.Key, remedy)
+	case last.State == runSucceeded:
+		return conflict("run %s of %s was already repeated by run %s, which has succeeded: %s",
+			id, j.rec.Key, last.Id, remedy)
+	default:
+		return conflict("run %s of %s is already being repeated by run %s: %s", id, j.rec.Key, last.Id, remedy)
+	}
 }
 
 // allRuns yields the records of the job's accepted, unfinished and kept runs.

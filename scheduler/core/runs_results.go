@@ -21,9 +21,10 @@ const (
 	maxFailureParameters = 100
 )
 
-// recordResult adds a run that has just ended to the results of its job.
+// recordResult adds a run that has just ended to its group, and to the results of its job.
 func (s *state) recordResult(r *run) {
 	j, rec := r.job, r.rec
+	s.countInGroup(rec)
 	if rec.Parent != nil || j.rec.Removing {
 		return
 	}
@@ -61,8 +62,8 @@ func (s *state) recordCancellation(j *job, r *record.Run) {
 
 // recordSuccess adds a successful run to its job's results, and removes the failures that it resolves.
 func (s *state) recordSuccess(j *job, r *record.Run) {
-	complete := r.Group == "" || !j.isGroupUnfinished(r.Group)
-	if !complete && r.RerunOf == "" && j.cron == nil {
+	group := s.runGroups.of(r).record()
+	if group.Unfinished() > 0 && r.RerunOf == "" && j.cron == nil {
 		return // most runs of a build cost no write
 	}
 	results := s.editResults(j)
@@ -83,9 +84,10 @@ func (s *state) recordSuccess(j *job, r *record.Run) {
 			return f.Instant <= r.Instant && (set.Group == "" || f.Instant > r.Since)
 		})
 	}
-	passed := r.Group == "" || complete && results.FailuresOf(r.Group).Count() == 0 &&
-		(r.RerunOf != "" || !isGroupCancelled(results, r.Group))
-	if passed {
+	if set := results.FailuresOf(r.Group); set != nil && group.HasSucceeded() {
+		set.Runs, set.Overflow = nil, 0
+	}
+	if r.Group == "" || group.HasSucceeded() {
 		results.Last = resultOfRun(r)
 		for _, set := range results.Failures {
 			supersedeFailures(set, r, requestedAt)
@@ -205,24 +207,4 @@ func givenParameters(r *record.Run) string {
 		}
 	}
 	return strings.Join(pairs, " ")
-}
-
-// isGroupUnfinished reports whether a run group has runs that have not ended, or are not even created yet.
-func (j *job) isGroupUnfinished(group string) bool {
-	return j.runs.byGroup[group] > 0 || j.accepted.byGroup[group] > 0
-}
-
-// groupCounts counts runs by group, excluding child runs of workflows.
-type groupCounts map[string]int
-
-func (c *groupCounts) add(r *record.Run, n int) {
-	if r.Group == "" || r.Parent != nil {
-		return
-	}
-	if *c == nil {
-		*c = groupCounts{}
-	}
-	if (*c)[r.Group] += n; (*c)[r.Group] == 0 {
-		delete(*c, r.Group)
-	}
 }

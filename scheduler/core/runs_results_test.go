@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +18,9 @@ func resultsAfter(all []*record.Run) *record.Results {
 	s, j := &state{}, newJob(&record.Job{Key: "ci/prod/test"})
 	for i, rec := range all {
 		rec = rec.Copy()
-		rec.Zone = "UTC"
+		rec.Job, rec.Zone = j.rec.Key, "UTC"
+		rec.Id = cmp.Or(rec.Id, fmt.Sprint("run", i))
+		(&runs{state: s}).joinGroup(j, NewRun{Group: rec.Group, RerunOf: rec.RerunOf})
 		rec.EndedAt = int64(10*i + 15)
 		if rec.CreatedAt == 0 {
 			rec.CreatedAt = rec.EndedAt - 5

@@ -43,6 +43,7 @@ import (
 //	Repository     groups requests
 //	Rollout        tasks rosters services rollouts jobs deploys groups master Core
 //	Run            retention tasks runs pools workflows
+//	RunGroup       retention runs quarantines
 //	Sealed         secrets
 //	SealedSigning  secrets identities
 //	Secret         secrets
@@ -50,6 +51,7 @@ import (
 //	Stop           stops Core
 //	Task           retention offers tasks runs services holds secrets deploys master quarantines Core
 //	Token          tokens
+//	Unrepaired     retention runs
 //	Upstreams      balancers
 //	Volume         offers holds volumes oneOffs master
 //	Webhook        webhooks
@@ -71,6 +73,7 @@ type state struct {
 	jobByKey        map[string]*job
 	taskByID        map[string]*task
 	deployGroups    deployGroups
+	runGroups       runGroups
 	placer          *placement.Placer
 	mesos           subscription
 	listing         listing

@@ -55,6 +55,8 @@ type world struct {
 	webhooks *webhook.Runner
 	renewals problemscan.Renewals
 	stop     func()
+
+	closeHistory func() // nil without a history
 }
 
 // begin starts a world; change may adjust the options of the API.

@@ -58,21 +58,26 @@ func (s *historyProxy) Through() (uint64, bool) {
 }
 
 // withHistory gives a world a real history.
-func withHistory(w *world) {
-	h, err := history.New(history.Options{URL: "sqlite://" + filepath.Join(w.TempDir(), "history.db"), Cluster: "test",
+func withHistory(w *world) { withHistoryAt(w, filepath.Join(w.TempDir(), "history.db")) }
+
+func withHistoryAt(w *world, path string) {
+	h, err := history.New(history.Options{URL: "sqlite://" + path, Cluster: "test",
 		Held: w.engine.Held, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(w, err)
 	require.NoError(w, h.Open(w.Context()))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(ctx) }()
-	w.Cleanup(func() {
+	w.closeHistory = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(w, <-ended)
 	})
+	w.Cleanup(w.closeHistory)
 	w.shelf.mu.Lock()
 	defer w.shelf.mu.Unlock()
-	h.Record(w.engine.Held())
+	if held := w.engine.Held(); held.Incarnation != "" { // or else the engine has yet to load its journal
+		h.Record(held)
+	}
 	w.shelf.history = h
 	w.options.History = h
 }

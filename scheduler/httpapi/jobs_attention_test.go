@@ -62,8 +62,7 @@ func testAttention_BuildOutlivesItsRuns(t *testing.T) {
 	require.Equal(t, "failed", read[api.Job](w, "/v1/jobs/"+job).Status)
 	groups, err := w.RunGroups(ctx, job)
 	require.NoError(t, err)
-	require.Equal(t, 1, groups.Items[0].Runs.Failed)
-	require.True(t, groups.Items[0].LiveOnly)
+	require.Equal(t, api.RunCounts{Total: 4, Succeeded: 3, Failed: 1}, groups.Items[0].Runs)
 
 	green := start("green", 2)
 	w.end(w.taskOf(job, green[0]), 0)

@@ -105,6 +105,7 @@ func runOf(r *record.Run) api.Run {
 		Attempts: int(r.Attempts), Failures: int(r.Failures), Retries: int(r.Retries), Task: r.Task,
 		RequestedBy: r.RequestedBy, Missed: int(r.Missed), RerunOf: r.RerunOf, Memory: api.Bytes(r.Memory) * api.MiB,
 		Values: flow.ParseValues(r.Values), Interval: intervalOf(r), Resources: r.Resources.API(),
+		OutputsLost: r.OutputsLost,
 	}
 	if p := r.Parent; p != nil {
 		out.Part = &api.RunPart{Workflow: p.Job, Run: p.Run, Task: p.Task, Item: int(p.Item), ItemName: p.ItemName}

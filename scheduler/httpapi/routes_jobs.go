@@ -229,17 +229,20 @@ func (r routes) runs() {
 	groups := runGroupHandlers{r.handlerDeps}
 	read(r, operation{id: "list-run-groups", route: "GET " + groupsPath,
 		summary: "List the groups of a job's runs, newest first",
-		description: "Has the groups with runs in the live state. With `group`, it has only that one, and " +
-			"runs that are only in history count, too. Without `group`, entries that are marked `live_only` do " +
-			"not count archived runs.",
+		description: "Has the newest 1,000 of the groups that are kept. With `group`, it has only that one, with " +
+			"its first failures. A group that is no longer kept is counted from its runs in history.",
 		perm: reader(ofJob)}, groups.list)
 	read(r, operation{id: "follow-run-group", route: "GET " + groupsPath + "/events",
 		summary: "Stream the progress of a group of runs, as server-sent events",
 		description: "The data of each event is a `RunGroup`, with the runs that have ended since the event " +
 			"before. The first events list all that have ended, and the last one, when no run is unfinished, is " +
-			"called `end`. If a run leaves the live state between two events, the stream waits until history " +
-			"has its outcome. Without history, `total` drops instead.",
+			"called `end`. Its counts are the group's result, also if `live_only` says that some runs were not listed.",
 		perm: reader(ofJob), content: serverSentEvents}, groups.follow)
+	write(r, operation{id: "rerun-group", route: "POST " + groupsPath + "/rerun",
+		summary: "Repeat the runs of a group that failed or were cancelled",
+		description: "Each is repeated once, also if several callers ask at the same time. More than 5,000 " +
+			"reruns start in several parts.",
+		perm: deployer(ofJob), maxBody: maxNotesBody}, runs.rerunGroup)
 	write(r, operation{id: "cancel-runs", route: "POST " + groupsPath + "/cancel",
 		summary: "Cancel all unfinished runs of a group",
 		perm:    deployer(ofJob), maxBody: maxNotesBody}, groups.cancel)

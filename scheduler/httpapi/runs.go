@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/rerun"
+	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -28,39 +29,63 @@ func (s runHandlers) startRuns(
 		return nil, err
 	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs)), Plan: start.Plan,
-		SkipRepeated: start.SkipRepeated, Continues: start.Continues}
+		Continues: start.Continues}
+	switch {
+	case start.SkipRepeated && start.Again:
+		return nil, invalidInput("body.again", true, "contradicts skip_repeated: set only one of them")
+	case start.SkipRepeated:
+		op.Repeat = rungroup.RepeatNever
+	case start.Again:
+		op.Repeat = rungroup.RepeatAlways
+	}
 	var budget rerun.Budget
 	var rerunWarnings []string
-	reader := s.newChainReader(s.Scheduler.View(), in.key())
+	reader := s.newRerunReader(*in)
 	for i, r := range start.Runs {
-		op.Runs[i] = core.NewRun{
-			Parameters: r.Parameters,
-			Group:      r.Group,
-			Priority:   r.Priority,
-			Retries:    r.Retries,
-			Deploy:     r.Deploy,
-			RerunOf:    r.RerunOf,
-			Env:        r.Env,
-			Resources:  r.Resources.Or(nil),
-		}
+		op.Runs[i] = coreRunOf(r)
 		if r.RerunOf != "" {
-			location := fmt.Sprintf("body.runs[%d].rerun_of", i)
-			warnings, err := s.prepareRerun(ctx, reader, *in, location, &op.Runs[i], &budget)
+			warnings, err := reader.prepare(ctx, fmt.Sprintf("body.runs[%d].rerun_of", i), &op.Runs[i], &budget)
 			if err != nil {
 				return nil, err
 			}
 			rerunWarnings = append(rerunWarnings, warnings...)
 		}
 	}
+	out, err := s.submitRuns(ctx, reader, op)
+	if err == nil {
+		out.Body.Warnings = append(out.Body.Warnings, core.JoinWarnings(rerunWarnings)...)
+	}
+	return out, err
+}
+
+func coreRunOf(r api.NewRun) core.NewRun {
+	return core.NewRun{
+		Parameters: r.Parameters,
+		Group:      r.Group,
+		Priority:   r.Priority,
+		Retries:    r.Retries,
+		Deploy:     r.Deploy,
+		RerunOf:    r.RerunOf,
+		Env:        r.Env,
+		Resources:  r.Resources.Or(nil),
+	}
+}
+
+// submitRuns does the remaining lookups for runs, and starts them.
+func (s runHandlers) submitRuns(
+	ctx context.Context, reader *rerunReader, op core.StartRuns,
+) (*opResponse[api.Written], error) {
 	s.addRunVariables(reader.v, op)
 	if v := s.Scheduler.View(); !isRetry(ctx, v) {
+		if err := reader.reviveGroups(ctx, &op); err != nil {
+			return nil, err
+		}
 		if err := s.resolver.Runs(ctx, v, &op); err != nil {
 			return nil, err
 		}
 	}
 	out, err := s.executeJobWrite(ctx, op)
 	if err == nil {
-		out.Body.Warnings = append(out.Body.Warnings, rerunWarnings...)
 		out.Body.Warnings = append(out.Body.Warnings, s.taskJobWarnings(s.Scheduler.View(), op)...)
 	}
 	return out, err
@@ -129,54 +154,6 @@ func beforeVersion(v *engine.View, job string, deploy uint32) string {
 		}
 	}
 	return "an earlier update.before of " + service + ", not the newest"
-}
-
-// prepareRerun loads the earlier run of a rerun, and fills in the inherited fields. location is the request field that
-// names it.
-func (s runHandlers) prepareRerun(ctx context.Context, reader *chainReader, job JobPath,
-	location string, run *core.NewRun,
-	budget *rerun.Budget) (warnings []string, err error) {
-	v := reader.v
-	earlier := v.Run(job.key(), run.RerunOf)
-	if earlier == nil && s.History != nil {
-		if earlier, err = s.History.FindRun(ctx, job.key(), run.RerunOf); err != nil {
-			return nil, historyProblem(err)
-		}
-	}
-	if earlier == nil {
-		return nil, invalidInput(location, run.RerunOf, "is not a run of %s, or it is no longer kept", job.key())
-	}
-	id, tasks, isWorkflow := run.RerunOf, 0, s.checkWorkflow(v, job) == nil
-	if isWorkflow {
-		if earlier, err = reader.latest(ctx, id); err != nil {
-			return nil, err
-		}
-	}
-	if err := rerun.Inherit(run, earlier, func(n uint32) bool { return v.Deploy(job.key(), n) != nil }); err != nil {
-		return nil, rerunProblem(location, id, earlier, err)
-	}
-	if isWorkflow {
-		request, err := reader.loadRerun(ctx, earlier, run.Deploy)
-		if err != nil {
-			return nil, err
-		}
-		request.RejectChangedInputs = true
-		continued, preview, err := request.Plan()
-		if err != nil {
-			return nil, rerunProblem(location, id, earlier, err)
-		}
-		run.RerunOf, run.Flow, tasks = earlier.Id, continued.Flow, len(request.Tasks)
-		warnings = preview.Warnings
-		if run.Group != earlier.Group {
-			run.MaxParallel = 0 // the rerun is no longer in the backfill
-		}
-	} else if err := reader.groups.replaceFailedRerun(ctx, run, earlier); err != nil {
-		return nil, err
-	}
-	if err := budget.Add(*run, tasks); err != nil {
-		return nil, invalidInput(location, id, "%v", err)
-	}
-	return warnings, nil
 }
 
 // checkRuns checks everything that does not depend on the spec. The core checks the parameters.

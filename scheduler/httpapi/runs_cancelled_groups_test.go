@@ -40,3 +40,21 @@ func testRunGroup_CancelStopsLaterRequests(t *testing.T) {
 	require.Equal(t, http.StatusConflict, continueAfter(started[0]))
 	require.Equal(t, http.StatusUnprocessableEntity, continueAfter("nonsense"))
 }
+
+// beforeWrite is a transport that calls a function before each write.
+type beforeWrite func()
+
+func (f beforeWrite) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodGet {
+		f()
+	}
+	return http.DefaultClient.Do(r)
+}
+
+// overtakenClient returns a client that calls a function before each write.
+func (w *world) overtakenClient(before beforeWrite) *client.Client {
+	w.Helper()
+	c, err := client.New(w.url, client.WithActor("tester"), client.WithHTTPClient(&http.Client{Transport: before}))
+	require.NoError(w, err)
+	return c
+}

@@ -3,48 +3,17 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
-	"time"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // runGroupHandlers handles operations on groups of runs.
 type runGroupHandlers struct{ *handlerDeps }
-
-// loadGroup returns a group with all its runs, both live and archived.
-func (s runGroupHandlers) loadGroup(ctx context.Context, v *engine.View, job, name string) (*runGroup, error) {
-	g := newRunGroup(job, name)
-	g.archived = s.History != nil
-	f := api.HistoryFilter{Job: job, Group: name, Limit: 1000}
-	values := map[string]string{}
-	for more := s.History != nil; more; {
-		past, next, err := s.History.Runs(ctx, f)
-		if err != nil {
-			return nil, historyProblem(err)
-		}
-		for _, r := range past {
-			for name, value := range r.Parameters { // in history, each run has a copy of the defaults
-				r.Parameters[name] = cmp.Or(values[value], value)
-				values[value] = r.Parameters[name]
-			}
-			g.add(r)
-		}
-		f.Cursor, more = next, next != ""
-	}
-	g.refresh(v)
-	if len(g.runs) == 0 && v.Job(job).GetResults().FailuresOf(name) == nil {
-		return nil, newProblem(http.StatusNotFound, "%s has no runs in group %q, or they are no longer kept",
-			job, name).withKind("not-found")
-	}
-	return g, nil
-}
 
 type listRunGroupsInput struct {
 	JobPath
@@ -55,104 +24,93 @@ type listRunGroupsInput struct {
 // maxRunGroups bounds the number of groups in a list.
 const maxRunGroups = 1000
 
-// maxArchivedGroups is the number of groups at the start of a list that may be completed from history.
-const maxArchivedGroups = 20
+// maxGroupFailures is how many failed runs a group lists.
+const maxGroupFailures = 100
 
 func (s runGroupHandlers) list(
 	ctx context.Context, v *engine.View, in *listRunGroupsInput,
 ) (*opResponse[api.Page[api.RunGroup]], error) {
 	if in.Group != "" {
-		g, err := s.loadGroup(ctx, v, in.key(), in.Group)
+		g, err := s.get(ctx, v, in.key(), in.Group)
 		if err != nil {
 			return nil, err
 		}
-		report := g.report(v)
-		report.Failures = g.failures()
-		return singlePage([]api.RunGroup{report}), nil
+		return singlePage([]api.RunGroup{g}), nil
 	}
-	job, err := in.lookup(v)
-	if err != nil {
+	if _, err := in.lookup(v); err != nil {
 		return nil, err
 	}
-	groups, names := map[string]*runGroup{}, []string{}
+	var groups []*record.RunGroup
+	v.RunGroups(in.key(), func(g *record.RunGroup) bool { groups = append(groups, g); return true })
+	running, ofWorkflows := map[string]int{}, map[string]map[string]*record.Run{}
 	v.RunsDescending(in.key(), "", func(r *record.Run) bool {
-		g := groups[r.Group]
-		if g == nil && r.Group != "" && len(names) < maxRunGroups {
-			g = &runGroup{job: in.key(), name: r.Group, runs: map[string]*record.Run{}}
-			groups[r.Group], names = g, append(names, r.Group)
+		if isRunRunning(v, r) {
+			running[r.Group]++
 		}
-		if g != nil {
-			g.add(r)
+		if r.Parent != nil && r.Group != "" {
+			if ofWorkflows[r.Group] == nil {
+				ofWorkflows[r.Group] = map[string]*record.Run{}
+			}
+			ofWorkflows[r.Group][r.Id] = r
 		}
 		return true
 	})
-	for _, set := range slices.Backward(job.Results.GetFailures()) {
-		if set.Group != "" && groups[set.Group] == nil {
-			groups[set.Group], names = &runGroup{job: job.Key, name: set.Group}, append(names, set.Group)
+	for name, runs := range ofWorkflows {
+		if v.RunGroup(in.key(), name) == nil {
+			groups = append(groups, rungroup.Tally(in.key(), name, runs).RunGroup)
 		}
 	}
-	all := make([]api.RunGroup, len(names))
-	for i, name := range names {
-		g := groups[name]
-		// A scheduled job keeps fewer runs than a backfill may have. Reading history for every build would cost too
-		// much.
-		if s.History != nil && (g.isBackfill && i < maxArchivedGroups || len(g.runs) == 0) {
-			// Otherwise the report is marked as live only.
-			if complete, err := s.loadGroup(ctx, v, job.Key, name); err == nil {
-				g = complete
-			}
-		}
-		all[i] = g.report(v)
+	slices.SortFunc(groups, func(a, b *record.RunGroup) int {
+		return cmp.Or(cmp.Compare(b.CreatedAt, a.CreatedAt), cmp.Compare(b.Name, a.Name))
+	})
+	all := make([]api.RunGroup, min(len(groups), maxRunGroups))
+	for i := range all {
+		all[i] = runGroupOf(groups[i], running[groups[i].Name])
 	}
 	return singlePage(all), nil
 }
 
-type followRunGroupInput struct {
-	JobPath
-	ReadParams
-	Group string `query:"group" required:"true" maxLength:"255" doc:"Group to follow"`
-
-	AllowLiveOnly bool `query:"allow_live_only" doc:"If history cannot be read, count only the runs in the live state"`
+// get returns a group with its first failures.
+func (s runGroupHandlers) get(ctx context.Context, v *engine.View, job, name string) (api.RunGroup, error) {
+	runs := newGroupRuns(job, name)
+	group := rungroup.Group{RunGroup: v.RunGroup(job, name)}
+	if group.RunGroup == nil {
+		if err := runs.readAll(ctx, v, s.History); err != nil {
+			return api.RunGroup{}, err
+		}
+		group = runs.tally()
+	} else {
+		runs.readLive(v)
+		group.Unrepaired = unrepairedRuns(v, job, name)
+	}
+	out := runGroupOf(group.RunGroup, runs.running(v))
+	ctx, cancel := context.WithTimeout(ctx, detailsTimeout)
+	defer cancel()
+	for _, u := range group.Unrepaired {
+		if u.State != record.RunState_RUN_STATE_FAILED {
+			continue
+		}
+		r := runs.runs[u.Id]
+		if r == nil && s.History != nil && ctx.Err() == nil {
+			r, _ = s.History.FindRun(ctx, job, u.Id) // LiveOnly says that details are missing
+		}
+		if r == nil {
+			out.LiveOnly = true
+			r = &record.Run{Job: job, Id: u.Id, Group: name, State: u.State, OutputsLost: u.OutputsLost,
+				CreatedAt: group.CreatedAt, Reason: "its details are not available"}
+		}
+		out.Failures = append(out.Failures, runOf(r.Resolve(runs.shared[r.Shared])))
+		if len(out.Failures) == maxGroupFailures {
+			break
+		}
+	}
+	return out, nil
 }
 
-// minGroupInterval is the shortest interval between two events about a group, and groupPollInterval the longest, if
-// there are more runs to send.
-const minGroupInterval, groupPollInterval = 200 * time.Millisecond, time.Second
-
-func (s runGroupHandlers) follow(
-	ctx context.Context, v *engine.View, in *followRunGroupInput,
-) (*huma.StreamResponse, error) {
-	g, err := s.loadGroup(ctx, v, in.key(), in.Group)
-	if err != nil && in.AllowLiveOnly {
-		g = newRunGroup(in.key(), in.Group)
-		g.refresh(v)
-		if len(g.runs) > 0 {
-			err = nil
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	var last api.RunCounts
-	t := &watchStream{s: s.handlerDeps, kind: "run-groups", minInterval: minGroupInterval,
-		maxInterval: groupPollInterval}
-	t.poll = func(v *engine.View) watchEvent {
-		g.refresh(v)
-		g.resolveExpired(ctx, v, s.History)
-		state, more := g.report(v), false
-		state.Ended, more = g.takeEnded()
-		switch {
-		case more:
-			state.EndedAt = nil // clients treat an event with EndedAt as the last
-		case state.EndedAt != nil:
-			return watchEvent{event: "end", state: state, last: true}
-		case state.Runs == last && len(state.Ended) == 0:
-			return watchEvent{}
-		}
-		last = state.Runs
-		return watchEvent{event: "progress", state: state}
-	}
-	return t.startAt(v), nil
+// unrepairedRuns returns the failed and cancelled runs that a group's record lists, by ID.
+func unrepairedRuns(v *engine.View, job, group string) (all []*record.UnrepairedRun) {
+	v.UnrepairedRuns(job, group, func(u *record.UnrepairedRun) bool { all = append(all, u); return true })
+	return all
 }
 
 func (s runGroupHandlers) cancel(

@@ -89,7 +89,7 @@ func testRunGroup_IsFollowedAsOne(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, all.Items, 2)
 
-	// Runs that are only in history count, too.
+	// A group outlives its job.
 	w.execute(core.Request{Actor: "test", Op: core.RemoveJob{Job: job}})
 	require.Nil(t, w.engine.View().Job(job), "the job is gone")
 	w.awaitHistory()
@@ -126,6 +126,10 @@ func testRunGroup_BadInput(t *testing.T) {
 		{"GET", "/run-groups/events?group=none", "", http.StatusNotFound, `has no runs in group "none"`},
 		{"GET", "/run-groups/events", "", http.StatusUnprocessableEntity, "group"},
 		{"POST", "/run-groups/cancel", `{}`, http.StatusUnprocessableEntity, "name the group"},
+		{"POST", "/run-groups/rerun", `{}`, http.StatusUnprocessableEntity, "name the group"},
+		{"POST", "/run-groups/rerun", `{"group":"none"}`, http.StatusNotFound, `has no runs in group "none"`},
+		{"POST", "/runs", `{"runs":[{}],"again":true,"skip_repeated":true}`, http.StatusUnprocessableEntity,
+			"contradicts skip_repeated"},
 		{"POST", "/runs", `{"runs":[{"rerun_of":"none"}]}`, http.StatusUnprocessableEntity,
 			"is not a run of ci/prod/test"},
 		{"POST", "/runs", `{"runs":[{"rerun_of":"` + run + `"}]}`, http.StatusUnprocessableEntity, "has not ended yet"},
@@ -151,7 +155,7 @@ func testRunGroup_IsRepeatedOnADeploy(t *testing.T) {
 	require.NoError(t, err)
 	w.cancelRun(job, started.Runs[0])
 	version(2)
-	second, err := w.RepeatFailures(ctx, job, build, client.WriteOptions{})
+	second, err := w.repeatFailures(job, api.RerunGroup{Group: build})
 	require.NoError(t, err)
 	require.Len(t, second, 1)
 	require.EqualValues(t, 1, w.engine.View().Run(job, second[0]).Deploy)
@@ -162,52 +166,27 @@ func testRunGroup_IsRepeatedOnADeploy(t *testing.T) {
 		w.awaitHistory()
 		return w.engine.View().Deploy(job, 1) == nil
 	})
-	_, err = w.RepeatFailures(ctx, job, build, client.WriteOptions{})
+	_, err = w.repeatFailures(job, api.RerunGroup{Group: build})
 	require.ErrorContains(t, err, "was started with deploy 1, which is no longer kept")
 	newest := w.engine.View().Job(job).Deploy
-	second, err = w.RepeatFailuresOn(ctx, job, build, newest, client.WriteOptions{})
+	second, err = w.repeatFailures(job, api.RerunGroup{Group: build, Deploy: newest})
 	require.NoError(t, err)
 	require.Len(t, second, 1)
 	require.Equal(t, newest, w.engine.View().Run(job, second[0]).Deploy)
 }
 
-// beforeWrite is a transport that calls a function before each write.
-type beforeWrite func()
-
-func (f beforeWrite) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method != http.MethodGet {
-		f()
+// repeatFailures returns the reruns that a request for a group's failures starts.
+func (w *world) repeatFailures(job string, r api.RerunGroup) ([]string, error) {
+	result, err := w.RerunGroup(ctx, job, r, client.WriteOptions{})
+	if err != nil {
+		return nil, err
 	}
-	return http.DefaultClient.Do(r)
+	return result.Runs, nil
 }
 
-func TestRunGroup_ConcurrentRerunsRepeatOnce(t *testing.T) {
-	bubble.Run(t, testRunGroup_ConcurrentRerunsRepeatOnce)
-}
-func testRunGroup_ConcurrentRerunsRepeatOnce(t *testing.T) {
-	const job, build = "ci/prod/test", "build-1"
-	w := begin(t)
-	w.put(job, batch)
-	started, err := w.StartRuns(ctx, job, []api.NewRun{{Group: build}}, client.WriteOptions{})
-	require.NoError(t, err)
-	w.cancelRun(job, started.Runs[0])
-
-	var first []string
-	overtaken, err := client.New(w.url, client.WithActor("tester"),
-		client.WithHTTPClient(&http.Client{Transport: beforeWrite(func() {
-			var err error
-			first, err = w.RepeatFailures(ctx, job, build, client.WriteOptions{})
-			require.NoError(t, err)
-		})}))
-	require.NoError(t, err)
-	second, err := overtaken.RepeatFailures(ctx, job, build, client.WriteOptions{})
-	require.NoError(t, err)
-	require.Len(t, first, 1)
-	require.Equal(t, first, second)
-
-	w.cancelRun(job, first[0])
-	third, err := w.RepeatFailures(ctx, job, build, client.WriteOptions{})
-	require.NoError(t, err)
-	require.Len(t, third, 1)
-	require.NotEqual(t, first, third, "a rerun that has failed too is repeated")
+func (w *world) requireRunCounts(job, group string, want api.RunCounts) {
+	w.Helper()
+	g, err := w.RunGroup(ctx, job, group)
+	require.NoError(w, err)
+	require.Equal(w, want, g.Runs, group)
 }

@@ -2,13 +2,14 @@ package httpapi_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,7 +96,7 @@ func testRunGroup_ReadsExpiredRunsFromHistory(t *testing.T) {
 	resume := g.shelf.pause()
 	g.succeed()
 	state := g.next()
-	require.Equal(t, api.RunCounts{Total: 3, Waiting: 2, Succeeded: 1}, state.Runs, "while history lags")
+	require.Equal(t, api.RunCounts{Total: 3, Succeeded: 3}, state.Runs, "while history lags")
 	resume()
 	ended := state.Ended
 	for state.EndedAt == nil {
@@ -107,14 +108,15 @@ func testRunGroup_ReadsExpiredRunsFromHistory(t *testing.T) {
 	require.False(t, state.LiveOnly)
 }
 
-func TestRunGroup_LeavesOutExpiredRunsWithoutHistory(t *testing.T) {
-	bubble.Run(t, testRunGroup_LeavesOutExpiredRunsWithoutHistory)
+func TestRunGroup_CountsExpiredRunsWithoutHistory(t *testing.T) {
+	bubble.Run(t, testRunGroup_CountsExpiredRunsWithoutHistory)
 }
-func testRunGroup_LeavesOutExpiredRunsWithoutHistory(t *testing.T) {
+func testRunGroup_CountsExpiredRunsWithoutHistory(t *testing.T) {
 	g := followExpiringGroup(t, false)
 	g.succeed()
 	state := g.next()
-	require.Equal(t, api.RunCounts{Total: 1, Succeeded: 1}, state.Runs)
+	require.Equal(t, api.RunCounts{Total: 3, Succeeded: 3}, state.Runs)
+	require.Len(t, state.Ended, 1)
 	require.True(t, state.LiveOnly)
 	require.NotNil(t, state.EndedAt)
 }
@@ -163,41 +165,59 @@ func testRunGroup_StreamsRunsWithLargeParameters(t *testing.T) {
 
 	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	cancelled, err := w.UnsuccessfulRuns(soon, job, "b")
-	require.NoError(t, err)
-	require.Equal(t, runs, len(cancelled))
-}
-
-// unreadableHistory fails to list runs.
-type unreadableHistory struct{ httpapi.History }
-
-func (unreadableHistory) Runs(context.Context, api.HistoryFilter) ([]*record.Run, string, error) {
-	return nil, "", errors.New("the database is down")
-}
-
-func TestRunGroup_StreamsLiveRunsOnRequestWhileHistoryIsDown(t *testing.T) {
-	bubble.Run(t, testRunGroup_StreamsLiveRunsOnRequestWhileHistoryIsDown)
-}
-func testRunGroup_StreamsLiveRunsOnRequestWhileHistoryIsDown(t *testing.T) {
-	const job = "ci/prod/test"
-	w := begin(t, withHistory, func(w *world) { w.options.History = unreadableHistory{w.options.History} })
-	w.put(job, batch)
-	started, err := w.StartRuns(ctx, job, []api.NewRun{{Group: "b"}}, client.WriteOptions{})
-	require.NoError(t, err)
-	w.awaitRunning(job, 1)
-	w.end(w.taskOf(job, started.Runs[0]), 0)
-
-	soon, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var last *api.RunGroup
-	for last, err = range w.FollowLiveRunGroup(soon, job, "b") {
+	listed := 0
+	for g, err := range w.FollowRunGroup(soon, job, "b") {
 		require.NoError(t, err)
+		listed += len(g.Ended)
 	}
-	require.Equal(t, api.RunCounts{Total: 1, Succeeded: 1}, last.Runs)
-	require.True(t, last.LiveOnly)
+	require.Equal(t, runs, listed)
+}
 
-	for _, query := range []string{"group=b", "group=expired&allow_live_only=true"} {
-		p := w.do("GET", "/v1/jobs/"+job+"/run-groups/events?"+query, "").problem(http.StatusServiceUnavailable)
-		require.Equal(t, "urn:perigee:history-unavailable", p.Type, query)
+func TestRunGroup_IsRevivedFromHistory(t *testing.T) {
+	bubble.Run(t, testRunGroup_IsRevivedFromHistory)
+}
+func testRunGroup_IsRevivedFromHistory(t *testing.T) {
+	const job = "ci/prod/test"
+	var isDown atomic.Bool
+	path := filepath.Join(t.TempDir(), "history.db")
+	withFailingHistory := func(w *world) {
+		withHistoryAt(w, path)
+		w.options.History = failingHistory{w.options.History, &isDown}
 	}
+	w := begin(t, withFailingHistory)
+	w.put(job, batch)
+	first := w.finishRun(job, api.NewRun{Group: "b"}, 1)
+	w.finishRun(job, api.NewRun{Group: "b"}, 1)
+	w.finishRun(job, api.NewRun{Group: "b"}, 0)
+	w = w.withoutRunGroup(job, "b", withFailingHistory)
+	w.requireRunCounts(job, "b", api.RunCounts{Total: 3, Succeeded: 1, Failed: 2})
+
+	isDown.Store(true)
+	for _, path := range []string{"/run-groups?group=b", "/run-groups/events?group=b"} {
+		p := w.do("GET", "/v1/jobs/"+job+path, "").problem(http.StatusServiceUnavailable)
+		require.Equal(t, "urn:perigee:history-unavailable", p.Type, path)
+	}
+	isDown.Store(false)
+	w.finishRun(job, api.NewRun{RerunOf: first}, 0)
+	isDown.Store(true)
+	w.requireRunCounts(job, "b", api.RunCounts{Total: 3, Succeeded: 2, Failed: 1})
+}
+
+// withoutRunGroup restarts a world without the records of a group, as after their expiry.
+func (w *world) withoutRunGroup(job, group string, change ...func(*world)) *world {
+	w.Helper()
+	entry := &record.Entry{Deletes: []string{record.RunGroupKey(job, group)}}
+	w.engine.View().UnrepairedRuns(job, group, func(u *record.UnrepairedRun) bool {
+		entry.Deletes = append(entry.Deletes, record.UnrepairedKey(job, group, u.Id))
+		return true
+	})
+	w.stop()
+	w.closeHistory()
+	j := w.storage.Open()
+	at, err := j.Lead(w.Context(), nopApplier{})
+	require.NoError(w, err)
+	entry.Index, entry.Epoch = at.Index, at.Epoch
+	require.NoError(w, j.Append(w.Context(), []*record.Entry{entry}))
+	require.NoError(w, j.Close())
+	return beginOn(w.TB, w.storage, change...)
 }

@@ -2,80 +2,179 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/core/rerun"
+	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// groupReruns finds the reruns in the groups of a batch or cron job, for one request.
-type groupReruns struct {
-	v        *engine.View
-	history  History
-	job      string
-	newest   map[runInGroup]*record.Run // by the run that it repeats; nil until the first lookup
-	archived map[string]bool            // groups that were read from history
+// rerunReader reads what the reruns of one request inherit.
+type rerunReader struct {
+	*chainReader
+	isWorkflow bool
+	archived   map[string]rungroup.Group // groups without a record, by name
+
+	// The reruns in history, of a job that is no workflow. Core knows those in the live state.
+	past      rungroup.Reruns
+	pastSince map[string]int64 // by group: past has the reruns that ended from then on
 }
 
-type runInGroup struct{ group, id string }
+func (s *handlerDeps) newRerunReader(job JobPath) *rerunReader {
+	v := s.Scheduler.View()
+	return &rerunReader{chainReader: s.newChainReader(v, job.key()), isWorkflow: s.checkWorkflow(v, job) == nil,
+		archived: map[string]rungroup.Group{}, past: rungroup.Reruns{}, pastSince: map[string]int64{}}
+}
 
-// replaceFailedRerun makes run the rerun of the last attempt to repeat original, if that did the same work without
-// success. Otherwise that attempt would count in the group forever.
-func (g *groupReruns) replaceFailedRerun(ctx context.Context, run *core.NewRun, original *record.Run) error {
-	if run.Group == "" || run.Group != original.Group {
-		return nil
+// findRun returns a run from the live state or from history, or nil.
+func (c *rerunReader) findRun(ctx context.Context, id string) (*record.Run, error) {
+	if r := c.v.Run(c.job, id); r != nil || c.History == nil {
+		return r, nil
 	}
-	if err := g.load(ctx, original); err != nil {
-		return historyProblem(err)
+	r, err := c.History.FindRun(ctx, c.job, id)
+	if err != nil {
+		return nil, historyProblem(err)
 	}
-	last := original
-	for left := len(g.newest); left > 0 && g.newest[runInGroup{run.Group, last.Id}] != nil; left-- {
-		last = g.newest[runInGroup{run.Group, last.Id}]
+	return r, nil
+}
+
+// prepare loads the earlier run of a requested rerun, and fills in the inherited fields. With other inputs, the result
+// is a new run. location is the request field that names the earlier run.
+func (c *rerunReader) prepare(
+	ctx context.Context, location string, run *core.NewRun, budget *rerun.Budget,
+) (warnings []string, err error) {
+	id := run.RerunOf
+	earlier, err := c.findRun(ctx, id)
+	if err != nil {
+		return nil, err
 	}
-	isUnsuccessful := last.State.Terminal() && last.State != record.RunState_RUN_STATE_SUCCEEDED
-	if isUnsuccessful && hasSameInputs(run, g.v.Resolve(last)) {
-		run.RerunOf = last.Id
+	if earlier == nil {
+		return nil, invalidInput(location, id, "is not a run of %s, or it is no longer kept", c.job)
+	}
+	changed := rerun.ChangedInput(run, earlier, c.declaredParameters())
+	if changed == "" {
+		if warnings, err = c.inherit(ctx, location, run, earlier, budget); err != nil {
+			return nil, err
+		}
+		return warnings, c.followPastReruns(ctx, run)
+	}
+	group := run.Group
+	if err := rerun.Inherit(run, earlier, c.isKept); err != nil {
+		return nil, invalidInput(location, id, "%v", err)
+	}
+	if err := rerun.Detach(run, group); err != nil {
+		return nil, invalidInput(location, id, "%v", err)
+	}
+	if err := budget.Add(*run, 0); err != nil {
+		return nil, invalidInput(location, id, "%v", err)
+	}
+	return []string{fmt.Sprintf("this is a new run, since its %s differs: the result of run %s stands", changed, id)}, nil
+}
+
+// inherit fills in what a rerun inherits from the earlier run.
+func (c *rerunReader) inherit(
+	ctx context.Context, location string, run *core.NewRun, earlier *record.Run, budget *rerun.Budget,
+) (warnings []string, err error) {
+	id, tasks := run.RerunOf, 0
+	if c.isWorkflow {
+		if earlier, err = c.latest(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	if err := rerun.Inherit(run, earlier, c.isKept); err != nil {
+		return nil, rerunProblem(location, id, earlier, err)
+	}
+	if c.isWorkflow {
+		request, err := c.loadRerun(ctx, earlier, run.Deploy)
+		if err != nil {
+			return nil, err
+		}
+		request.RejectChangedInputs = true
+		continued, preview, err := request.Plan()
+		if err != nil {
+			return nil, rerunProblem(location, id, earlier, err)
+		}
+		run.RerunOf, run.Flow, tasks = earlier.Id, continued.Flow, len(request.Tasks)
+		warnings = preview.Warnings
+		if run.Group != earlier.Group {
+			run.MaxParallel = 0 // the rerun is no longer in the backfill
+		}
+	}
+	if err := budget.Add(*run, tasks); err != nil {
+		return nil, invalidInput(location, id, "%v", err)
+	}
+	return warnings, nil
+}
+
+func (c *rerunReader) isKept(deploy uint32) bool { return c.v.Deploy(c.job, deploy) != nil }
+
+func (c *rerunReader) declaredParameters() map[string]api.Parameter {
+	if p := c.specs.Get(c.v.Deploy(c.job, c.v.Job(c.job).GetDeploy())); p != nil {
+		return p.Spec.Parameters
 	}
 	return nil
 }
 
-// load indexes all runs that may repeat original.
-func (g *groupReruns) load(ctx context.Context, original *record.Run) error {
-	if g.newest == nil {
-		g.newest, g.archived = map[runInGroup]*record.Run{}, map[string]bool{}
-		g.v.RunsDescending(g.job, "", func(r *record.Run) bool { g.add(r); return true })
-	}
-	isLive := g.v.Run(g.job, original.Id) != nil // then so are its reruns, which end later
-	if isLive || g.archived[original.Group] {
+// followPastReruns tells core the last of the earlier run's reruns that history has.
+func (c *rerunReader) followPastReruns(ctx context.Context, run *core.NewRun) error {
+	earlier := run.Replaces
+	isLive := c.v.Run(c.job, earlier.Id) != nil // then so are its reruns, which end later
+	if c.isWorkflow || isLive {
 		return nil
 	}
-	g.archived[original.Group] = true
-	filter := api.HistoryFilter{Job: g.job, Group: original.Group, Limit: 1000}
-	for {
-		past, next, err := g.history.Runs(ctx, filter)
-		for _, r := range past {
-			g.add(r)
+	if since, ok := c.pastSince[earlier.Group]; !ok || earlier.EndedAt < since {
+		filter := api.HistoryFilter{Job: c.job, Group: earlier.Group, From: time.UnixMilli(earlier.EndedAt), Limit: 1000}
+		if ok || earlier.Group != "" { // the request may name many older runs
+			filter.From = time.UnixMilli(0)
 		}
-		if err != nil || next == "" {
+		for more := true; more; more = filter.Cursor != "" {
+			past, next, err := c.History.Runs(ctx, filter)
+			if err != nil {
+				return historyProblem(err)
+			}
+			for _, r := range past {
+				c.past.Add(r)
+			}
+			filter.Cursor = next
+		}
+		c.pastSince[earlier.Group] = filter.From.UnixMilli()
+	}
+	run.Replaces = c.past.Last(earlier)
+	return nil
+}
+
+// reviveGroups adds the groups to a request whose runs it repeats, and whose records have expired. Otherwise the reruns
+// alone would decide their results.
+func (c *rerunReader) reviveGroups(ctx context.Context, op *core.StartRuns) error {
+	names := map[string]bool{}
+	for i := range op.Runs {
+		run := &op.Runs[i]
+		isInOwnGroup := run.Group != "" && run.Group == run.Replaces.GetGroup()
+		switch {
+		case !isInOwnGroup || c.v.RunGroup(c.job, run.Group) != nil:
+		case run.Replaces.Parent != nil && c.hasUnfinishedWorkflow(run.Replaces):
+			run.Group = "" // the workflow may still add runs, which core does not count
+		default:
+			names[run.Group] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		g, err := c.group(ctx, name)
+		if err != nil {
 			return err
 		}
-		filter.Cursor = next
+		g.Unrepaired = g.Unrepaired[:min(len(g.Unrepaired), core.MaxRevivedRuns)]
+		op.Archived = append(op.Archived, g)
 	}
+	return nil
 }
 
-func (g *groupReruns) add(r *record.Run) {
-	if key := (runInGroup{r.Group, r.RerunOf}); r.RerunOf != "" && r.Id > g.newest[key].GetId() {
-		g.newest[key] = r
-	}
-}
-
-// hasSameInputs reports whether a new run has the variables and the given parameters of an earlier one.
-func hasSameInputs(run *core.NewRun, earlier *record.Run) bool {
-	given := map[string]string{}
-	for _, name := range earlier.Given {
-		given[name] = earlier.Parameters[name]
-	}
-	return maps.Equal(run.Parameters, given) && maps.Equal(run.Env, earlier.Env)
+func (c *rerunReader) hasUnfinishedWorkflow(child *record.Run) bool {
+	w := c.v.Run(child.Parent.Job, child.Parent.Run)
+	return w != nil && !w.State.Terminal()
 }

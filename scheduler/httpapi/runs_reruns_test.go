@@ -1,7 +1,8 @@
 package httpapi_test
 
 import (
-	"net/http"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,18 +33,11 @@ func testRunGroup_SecondRerunReplacesTheFirst(t *testing.T) {
 	const job = "ci/prod/test"
 	w := beginWithConfig(t, new(memory.Storage), core.Config{FinishedKeep: 3, History: true}, withHistory)
 	w.put(job, batch)
-	requireCounts := func(group string, want api.RunCounts) {
-		t.Helper()
-		g, err := w.RunGroup(ctx, job, group)
-		require.NoError(t, err)
-		require.Equal(t, want, g.Runs, group)
-	}
-
 	original := w.finishRun(job, api.NewRun{Group: "live"}, 1)
 	for _, status := range []int{1, 1, 0} {
 		w.finishRun(job, api.NewRun{RerunOf: original}, status)
 	}
-	requireCounts("live", api.RunCounts{Total: 1, Succeeded: 1})
+	w.requireRunCounts(job, "live", api.RunCounts{Total: 1, Succeeded: 1})
 
 	original = w.finishRun(job, api.NewRun{Group: "expired"}, 1)
 	first := w.finishRun(job, api.NewRun{RerunOf: original}, 1)
@@ -52,44 +46,123 @@ func testRunGroup_SecondRerunReplacesTheFirst(t *testing.T) {
 	}
 	require.Nil(t, w.engine.View().Run(job, first))
 	w.finishRun(job, api.NewRun{RerunOf: original}, 0)
-	requireCounts("expired", api.RunCounts{Total: 1, Succeeded: 1})
+	w.requireRunCounts(job, "expired", api.RunCounts{Total: 1, Succeeded: 1})
 
-	original = w.finishRun(job, api.NewRun{Group: "other work"}, 1)
-	w.finishRun(job, api.NewRun{RerunOf: original, Parameters: map[string]string{"n": "7"}}, 1)
-	w.finishRun(job, api.NewRun{RerunOf: original}, 0)
-	requireCounts("other work", api.RunCounts{Total: 2, Succeeded: 1, Failed: 1})
 }
 
-func TestRunGroup_TwoCallersRepeatAFailureOnce(t *testing.T) {
-	bubble.Run(t, testRunGroup_TwoCallersRepeatAFailureOnce)
-}
-func testRunGroup_TwoCallersRepeatAFailureOnce(t *testing.T) {
-	const job, build = "ci/prod/test", "build-1"
-	w := begin(t)
+func TestRerun_OtherInputsMakeANewRun(t *testing.T) { bubble.Run(t, testRerun_OtherInputsMakeANewRun) }
+func testRerun_OtherInputsMakeANewRun(t *testing.T) {
+	const job = "ci/prod/test"
+	w := begin(t, withHistory)
 	w.put(job, batch)
-	failed := []string{w.cancelledRun(job, build), w.cancelledRun(job, build)}
+	original := w.finishRun(job, api.NewRun{Group: "b", Env: map[string]string{"A": "1"}}, 1)
+	for _, other := range []api.NewRun{
+		{Parameters: map[string]string{"n": "7"}}, {Env: map[string]string{"A": "2"}}, {Env: map[string]string{"B": ""}},
+	} {
+		other.RerunOf = original
+		id := w.finishRun(job, other, 0)
+		run := w.engine.View().Run(job, id)
+		require.Empty(t, run.RerunOf+run.Group)
+		require.Contains(t, run.Env, "A")
+		w.requireRunCounts(job, "b", api.RunCounts{Total: 1, Failed: 1})
+		require.Len(t, w.attention(job), 1)
+	}
+	same := api.NewRun{RerunOf: original, Parameters: map[string]string{"n": "01"}, Env: map[string]string{"A": "1"}}
+	w.finishRun(job, same, 0)
+	w.requireRunCounts(job, "b", api.RunCounts{Total: 1, Succeeded: 1})
+}
 
-	// Idempotency keys belong to their callers, so two callers never share one.
-	overtaken := w.overtakenClient(func() {
-		_, err := w.StartRuns(ctx, job, []api.NewRun{{RerunOf: failed[0]}}, client.WriteOptions{})
+func TestRerun_OfARepeatedRunNeedsAgain(t *testing.T) {
+	bubble.Run(t, testRerun_OfARepeatedRunNeedsAgain)
+}
+func testRerun_OfARepeatedRunNeedsAgain(t *testing.T) {
+	const job = "ci/prod/test"
+	w := beginWithConfig(t, new(memory.Storage), core.Config{FinishedKeep: 3, History: true}, withHistory)
+	w.put(job, batch)
+	for _, group := range []string{"", "b"} {
+		original := w.finishRun(job, api.NewRun{Group: group}, 1)
+		request := api.StartRuns{Runs: []api.NewRun{{RerunOf: original}}}
+		submit := func(r api.StartRuns) ([]string, error) {
+			written, err := w.SubmitRuns(ctx, job, r, client.WriteOptions{})
+			if err != nil {
+				return nil, err
+			}
+			return written.Runs, nil
+		}
+		_, err := submit(api.StartRuns{Runs: slices.Repeat(request.Runs, 2)})
+		require.ErrorContains(t, err, "two of these runs repeat run "+original)
+		first, err := submit(request)
 		require.NoError(t, err)
-	})
-	started, err := overtaken.RepeatFailures(ctx, job, build, client.WriteOptions{})
-	require.NoError(t, err)
-	require.Len(t, started, 1)
-	require.Equal(t, failed[1], w.engine.View().Run(job, started[0]).RerunOf)
+		_, err = submit(request)
+		require.ErrorContains(t, err, "is already being repeated by run "+first[0])
 
-	w.cancelRun(job, started[0])
-	overtaken = w.overtakenClient(func() {
-		_, err := w.RepeatFailures(ctx, job, build, client.WriteOptions{IdempotencyKey: "another caller's"})
+		w.awaitRunning(job, 1)
+		w.end(w.taskOf(job, first[0]), 0)
+		for range 4 { // until it is only in history
+			_, err = submit(request)
+			require.ErrorContains(t, err, "was already repeated by run "+first[0]+", which has succeeded")
+			w.finishRun(job, api.NewRun{}, 0)
+		}
+		require.Nil(t, w.engine.View().Run(job, first[0]))
+		none, err := submit(api.StartRuns{Runs: request.Runs, SkipRepeated: true})
 		require.NoError(t, err)
-	})
-	started, err = overtaken.RepeatFailures(ctx, job, build, client.WriteOptions{})
+		require.Empty(t, none)
+
+		request.Again = true
+		second, err := submit(request)
+		require.NoError(t, err)
+		w.cancelRun(job, second[0])
+	}
+	w.requireRunCounts(job, "b", api.RunCounts{Total: 1, Cancelled: 1})
+}
+
+func TestRunGroup_RerunSkipsLostOutputs(t *testing.T) {
+	bubble.Run(t, testRunGroup_RerunSkipsLostOutputs)
+}
+func testRunGroup_RerunSkipsLostOutputs(t *testing.T) {
+	const job = "ci/prod/test"
+	w := beginWithConfig(t, new(memory.Storage), core.Config{Upload: &api.Upload{}})
+	w.put(job, strings.Replace(batch, "{", `{"outputs":["report.xml"],`, 1))
+	started, err := w.StartRuns(ctx, job, []api.NewRun{{Group: "b"}}, client.WriteOptions{})
 	require.NoError(t, err)
-	require.Empty(t, started)
-	g, err := w.RunGroup(ctx, job, build)
+	end := &api.Report{Phase: api.PhaseEnd, Exited: true, NoOutputs: 1}
+	w.deliver(w.mesos.update(w.awaitRunning(job, 1)[0].ID, core.MesosFinished, end))
+	require.True(t, read[api.Run](w, "/v1/jobs/"+job+"/runs/"+started.Runs[0]).OutputsLost)
+	cancelled := w.cancelledRun(job, "b")
+
+	for _, want := range []struct {
+		lostOutputs bool
+		repeats     string
+		leftOut     int
+	}{{false, cancelled, 1}, {true, started.Runs[0], 0}} {
+		result, err := w.RerunGroup(ctx, job, api.RerunGroup{Group: "b", LostOutputs: want.lostOutputs}, client.WriteOptions{})
+		require.NoError(t, err)
+		require.Len(t, result.Runs, 1)
+		require.Equal(t, want.repeats, w.engine.View().Run(job, result.Runs[0]).RerunOf)
+		require.Equal(t, want.leftOut, result.OutputsLost)
+	}
+}
+
+func TestRunGroup_OneRequestRepeatsMoreRunsThanACall(t *testing.T) {
+	bubble.Run(t, testRunGroup_OneRequestRepeatsMoreRunsThanACall)
+}
+func testRunGroup_OneRequestRepeatsMoreRunsThanACall(t *testing.T) {
+	const job, runs = "ci/prod/test", api.MaxRunsPerCall + 1
+	w := begin(t)
+	w.put(job, strings.Replace(batch, "{", `{"max_running":1,`, 1))
+	_, err := w.StartManyRuns(ctx, job, slices.Repeat([]api.NewRun{{Group: "b"}}, runs), client.WriteOptions{})
 	require.NoError(t, err)
-	require.Equal(t, 2, g.Runs.Total)
+	_, err = w.CancelRuns(ctx, job, api.CancelRuns{Group: "b"}, client.WriteOptions{})
+	require.NoError(t, err)
+	w.eventually("all are cancelled", func() bool { return w.engine.View().RunGroup(job, "b").Cancelled == runs })
+
+	once := client.WriteOptions{IdempotencyKey: "once"}
+	result, err := w.RerunGroup(ctx, job, api.RerunGroup{Group: "b"}, once)
+	require.NoError(t, err)
+	require.Equal(t, runs, len(result.Runs))
+	_, err = w.RerunGroup(ctx, job, api.RerunGroup{Group: "b"}, once)
+	require.NoError(t, err)
+	w.requireRunCounts(job, "b", api.RunCounts{Total: runs, Running: 1, Waiting: runs - 1})
 }
 
 // cancelledRun adds a cancelled run to a group, and returns its ID.
@@ -99,12 +172,4 @@ func (w *world) cancelledRun(job, group string) string {
 	require.NoError(w, err)
 	w.cancelRun(job, started.Runs[0])
 	return started.Runs[0]
-}
-
-// overtakenClient returns a client that calls a function before each write.
-func (w *world) overtakenClient(before beforeWrite) *client.Client {
-	w.Helper()
-	c, err := client.New(w.url, client.WithActor("tester"), client.WithHTTPClient(&http.Client{Transport: before}))
-	require.NoError(w, err)
-	return c
 }

@@ -20,7 +20,6 @@ type chainReader struct {
 	*workflowReader
 	next   map[string]string       // ID of the newest rerun, by the ID of the original run
 	newest map[runSubject]runOrder // among the runs that have started
-	groups groupReruns             // for other kinds of jobs
 
 	// History is read backwards, and only as far as the oldest run of the request.
 	cursor    string
@@ -29,10 +28,7 @@ type chainReader struct {
 }
 
 func (s *handlerDeps) newChainReader(v *engine.View, job string) *chainReader {
-	return &chainReader{
-		workflowReader: s.newWorkflowReader(v, job),
-		groups:         groupReruns{v: v, history: s.History, job: job},
-	}
+	return &chainReader{workflowReader: s.newWorkflowReader(v, job)}
 }
 
 // latest returns the last run in the chain of a run's reruns, which may be that run.

@@ -51,7 +51,7 @@ func (r *Run) Copy() *Run {
 		Failures: r.Failures, Retries: r.Retries, Task: r.Task, RequestedBy: r.RequestedBy, Missed: r.Missed,
 		Stop: r.Stop, Given: r.Given, Pinned: r.Pinned, OwnPriority: r.OwnPriority, OwnRetries: r.OwnRetries,
 		RerunOf: r.RerunOf, Env: r.Env,
-		Memory: r.Memory, Resources: r.Resources,
+		Memory: r.Memory, Resources: r.Resources, OutputsLost: r.OutputsLost,
 		Values: r.Values, Parent: r.Parent, Since: r.Since, MaxParallel: r.MaxParallel,
 		Resolved: slices.Clip(r.Resolved), TimedOut: r.TimedOut, SkipUpstreamWait: r.SkipUpstreamWait,
 		ChildRuns: r.ChildRuns, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt,

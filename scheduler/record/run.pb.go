@@ -390,6 +390,8 @@ type Run struct {
 	Values      []byte                 `protobuf:"bytes,40,opt,name=values,proto3" json:"values,omitempty"`                                                                     // JSON of its task's output values, by name
 	Shared      string                 `protobuf:"bytes,50,opt,name=shared,proto3" json:"shared,omitempty"`                                                                     // ID of the job's SharedParameters with its other parameters; "" if it has all itself
 	Parent      *Parent                `protobuf:"bytes,41,opt,name=parent,proto3" json:"parent,omitempty"`                                                                     // of a workflow; unset for other runs
+	// A command of the run succeeded, but its outputs were lost. The task that says so expires before a group's rerun asks.
+	OutputsLost bool `protobuf:"varint,32,opt,name=outputs_lost,proto3" json:"outputs_lost,omitempty"`
 	// For runs of workflows.
 	Since            int64           `protobuf:"varint,42,opt,name=since,proto3" json:"since,omitempty"`               // start of the interval that ends with instant (Unix seconds)
 	MaxParallel      uint32          `protobuf:"varint,43,opt,name=max_parallel,proto3" json:"max_parallel,omitempty"` // how many runs of its group may be active at a time; 0 if the schedule decides
@@ -652,6 +654,13 @@ func (x *Run) GetParent() *Parent {
 		return x.Parent
 	}
 	return nil
+}
+
+func (x *Run) GetOutputsLost() bool {
+	if x != nil {
+		return x.OutputsLost
+	}
+	return false
 }
 
 func (x *Run) GetSince() int64 {
@@ -1596,7 +1605,7 @@ var File_scheduler_record_run_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_run_proto_rawDesc = "" +
 	"\n" +
-	"\x1ascheduler/record/run.proto\x12\x11perigee.record.v1\"\xbe\x0e\n" +
+	"\x1ascheduler/record/run.proto\x12\x11perigee.record.v1\"\xe2\x0e\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -1634,7 +1643,8 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\tresources\x18\x1f \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
 	"\x06values\x18( \x01(\fR\x06values\x12\x16\n" +
 	"\x06shared\x182 \x01(\tR\x06shared\x121\n" +
-	"\x06parent\x18) \x01(\v2\x19.perigee.record.v1.ParentR\x06parent\x12\x14\n" +
+	"\x06parent\x18) \x01(\v2\x19.perigee.record.v1.ParentR\x06parent\x12\"\n" +
+	"\foutputs_lost\x18  \x01(\bR\foutputs_lost\x12\x14\n" +
 	"\x05since\x18* \x01(\x03R\x05since\x12\"\n" +
 	"\fmax_parallel\x18+ \x01(\rR\fmax_parallel\x12;\n" +
 	"\bresolved\x18, \x03(\v2\x1f.perigee.record.v1.ResolvedTaskR\bresolved\x12\x1c\n" +

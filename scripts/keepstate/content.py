@@ -169,7 +169,7 @@ def add_runs(c):
     c.deploy(batch("etl/prod/sum", command=f"case $PARAM_HOW in fail) exit 4;; last) {SLEEP};; esac",
                    parameters=parameters))
     c.start_run("etl/prod/sum", "succeeded", parameters={"to": "9"})
-    c.start_run("etl/prod/sum", "failed", parameters={"how": "fail"})
+    c.start_run("etl/prod/sum", "failed", parameters={"how": "fail"}, group="build-6")
     c.start_run("etl/prod/sum", "active", parameters={"how": "last"}, priority=3)
 
     if c.has_field("auto_memory"):

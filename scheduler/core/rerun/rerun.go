@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -25,6 +27,7 @@ func Inherit(run *core.NewRun, earlier *record.Run, isKept func(deploy uint32) b
 		return fmt.Errorf("is a teardown, which runs only as part of its workflow: "+
 			"`perigee workflow rerun %s/%s --task %s` repeats it", p.Job, p.Run, p.Task)
 	}
+	run.Replaces = earlier
 	run.CountsFor = cmp.Or(earlier.Instant, earlier.CountsFor)
 	parameters := explicitParameters(earlier)
 	maps.Copy(parameters, run.Parameters)
@@ -51,6 +54,37 @@ func Inherit(run *core.NewRun, earlier *record.Run, isKept func(deploy uint32) b
 	return nil
 }
 
+// ChangedInput names a parameter or variable for which a requested rerun has another value than the earlier run, or
+// returns "". Such a run does other work, so it is no rerun. declared are the parameters of the job.
+func ChangedInput(run *core.NewRun, earlier *record.Run, declared map[string]api.Parameter) string {
+	for _, name := range slices.Sorted(maps.Keys(run.Parameters)) {
+		before, hadValue := earlier.Parameters[name]
+		value := run.Parameters[name]
+		canonical, err := api.Parameter{Type: declared[name].Type}.Check(name, value)
+		isSame := value == before || err == nil && canonical == before
+		if hadValue && !isSame { // a deploy may have added the parameter since
+			return "parameter " + name
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(run.Env)) {
+		if before, hadValue := earlier.Env[name]; !hadValue || before != run.Env[name] {
+			return "variable " + name
+		}
+	}
+	return ""
+}
+
+// Detach turns a rerun with a changed input into a new run, after Inherit. It keeps the other inputs, but no result of
+// the earlier run, and repairs no failure. group is the one that the request names.
+func Detach(run *core.NewRun, group string) error {
+	if run.Replaces.Since != 0 {
+		return errors.New("covers an interval, which only a rerun with the same parameters can repair: " +
+			"leave out the parameters, or start a new run")
+	}
+	run.RerunOf, run.Replaces, run.CountsFor, run.Group = "", nil, 0, group
+	return nil
+}
+
 // canRerun reports whether a run has ended, or only waits for marks, so that a rerun replaces it.
 func canRerun(r *record.Run) bool { return r.State.Terminal() || flow.CarriedFailure(r) != nil }
 
@@ -69,6 +103,9 @@ const MaxBytes = 8 << 20
 
 // Budget counts the bytes that the reruns of one request inherit. A small request can name large runs.
 type Budget struct{ bytes int }
+
+// IsHalfSpent reports whether a caller that may split its request should begin the next part.
+func (b *Budget) IsHalfSpent() bool { return b.bytes > MaxBytes/2 }
 
 // Add counts a rerun of a run with that many tasks, and fails once the request exceeds MaxBytes.
 func (b *Budget) Add(run core.NewRun, tasks int) error {

@@ -115,7 +115,7 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 		}
 	}
 	return core.NewRun{Parameters: explicitParameters(earlier), Group: earlier.Group,
-		RerunOf: earlier.Id, Flow: core.Flow{
+		RerunOf: earlier.Id, Replaces: earlier, Flow: core.Flow{
 			Instant: earlier.Instant, Since: earlier.Since, Zone: earlier.Zone, MaxParallel: earlier.MaxParallel,
 			SkipUpstreamWait: earlier.SkipUpstreamWait, Settled: kept,
 			FirstRun: cmp.Or(earlier.FirstRun, earlier.Id), TeardownsOnly: w.isTeardownsOnly()}}, preview, nil

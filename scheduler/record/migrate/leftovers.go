@@ -51,9 +51,11 @@ func (s *snapshot) dropLeftoversOf(j *job) {
 	lacksDeploy := func(r *record.Run) bool {
 		return !slices.ContainsFunc(j.deploys, func(d *deploy) bool { return d.rec.Number == r.Deploy })
 	}
-	for _, rec := range j.accepted {
-		if !rec.Staged && (j.rec == nil || slices.ContainsFunc(rec.Runs, lacksDeploy)) {
+	j.accepted = slices.DeleteFunc(j.accepted, func(rec *record.AcceptedRuns) bool {
+		isLeftOver := !rec.Staged && (j.rec == nil || slices.ContainsFunc(rec.Runs, lacksDeploy))
+		if isLeftOver {
 			s.store(Write{Key: record.AcceptedKey(rec.Job, rec.Sequence)})
 		}
-	}
+		return isLeftOver
+	})
 }

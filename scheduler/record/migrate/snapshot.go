@@ -26,6 +26,7 @@ type snapshot struct {
 	replies      map[string]*record.IdempotentReply // with their chunks, by journal key
 	children     map[string][]*record.Run           // by the key of their workflow's run
 	parameters   map[string]*record.SharedParameters
+	ofRunGroups  map[string]bool // keys of the records of run groups and their unrepaired runs
 
 	changes []Change
 }
@@ -51,7 +52,8 @@ type deploy struct {
 
 func newSnapshot(cluster *record.Cluster, records iter.Seq2[string, record.Message], now int64) *snapshot {
 	s := &snapshot{now: now, cluster: cluster, jobs: map[string]*job{}, replies: map[string]*record.IdempotentReply{},
-		children: map[string][]*record.Run{}, parameters: map[string]*record.SharedParameters{}}
+		children: map[string][]*record.Run{}, parameters: map[string]*record.SharedParameters{},
+		ofRunGroups: map[string]bool{}}
 	for key, m := range records {
 		s.add(key, m)
 	}
@@ -96,6 +98,8 @@ func (s *snapshot) add(key string, m record.Message) {
 			parent := record.RunKey(p.Job, p.Run)
 			s.children[parent] = append(s.children[parent], m)
 		}
+	case *record.RunGroup, *record.UnrepairedRun:
+		s.ofRunGroups[key] = true
 	case *record.AcceptedRuns:
 		j.accepted = append(j.accepted, m)
 	case *record.Volume:

@@ -48,6 +48,7 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], n
 		s.sizeTasks(j)
 		s.markRetiredExecutors(j)
 		s.completeRuns(j)
+		s.recordRunGroups(j)
 	}
 	for _, g := range s.groups {
 		s.completeMembers(g)

@@ -50,6 +50,8 @@ class Run:
     exit_code: Optional[int] = field(default=None, compare=False, metadata={"source": "Task"})
     """The exit code of a finished run's last attempt, from get_run and wait_for_run. None means unknown: runs() does
     not read it, and a workflow or a run that never started has none."""
+    outputs_lost: bool = False
+    """True if a command of the run succeeded, but its outputs were not uploaded."""
 
     @property
     def finished(self) -> bool:
