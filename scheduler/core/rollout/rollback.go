@@ -21,7 +21,8 @@ func (m *machine) checkRollback() bool {
 func (m *machine) triesAgain() bool {
 	hasTime := m.rec.Phase == returning && len(m.rec.Skipped) == 0
 	wouldEndIncomplete := m.isStable && len(m.GivenUp) > 0 && m.leavesInstances()
-	return hasTime && (m.hasSpentBudget() || m.worksNowhere() || wouldEndIncomplete)
+	wouldStop := m.hasSpentBudget() || m.worksNowhere() || wouldEndIncomplete
+	return hasTime && wouldStop
 }
 
 // countGivenUp leaves out the instances that were down before the rollback.

@@ -15,12 +15,13 @@ func AwaitsSwitchBack(rec *record.Rollout, job *record.Job) bool {
 func (m *machine) moveTraffic() (isOver bool) {
 	isSwitching := m.Job.Switching == m.rec.Deploy
 	isInDoubt := m.clock.HasMaster && (m.Blocker == Unconfirmed || m.Blocker == Unjudged)
+	mustNotSwitch := m.isHeld() || !m.isStable || isInDoubt
 	switch {
 	case m.CanSwitchBack:
 		NoteProgress(m.edit(), m.clock.Now)
 		m.do(SwitchBack{})
 		return true
-	case isSwitching && (m.isHeld() || !m.isStable || isInDoubt):
+	case isSwitching && mustNotSwitch:
 		m.do(CancelSwitch{})
 	}
 	return false
