@@ -56,7 +56,8 @@ func (t *eachTable) warnings() (all []string) {
 	}
 	if n := len(t.extraHeaders); n > 0 {
 		line := t.extraHeaders[0]
-		all = append(all, fmt.Sprintf("--each: skipped %s, the first in line %d, %s; --accept-row %d would start a run for it",
+		all = append(all, fmt.Sprintf(
+			"--each: skipped %s, the first in line %d, %s; --accept-row %d would start a run for it",
 			english.Count(n, "header"), line, t.quote(line), line))
 	}
 	return all

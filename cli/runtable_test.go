@@ -68,19 +68,20 @@ func columnOf(rows []eachRow, name string) (values []string) {
 func TestEach_RejectsAnAmbiguousTable(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"a,b/1,2/3":                      `line 3, "3": it has only 1 cell, and none for b`,
-		"a/0,75":                         `line 2, "0,75": column 2 has a value, but no name in the header`,
-		"March/a,b/1,2":                  `the header is line 1, "March"`,
-		"sep=,/a,A/1,2":                  `line 2, "a,A": the header must name each parameter once, and column 2 is "a" again`,
-		"a/1/\ufeffb/2":                  `line 3, "b": another file begins here`,
-		"a,b/1,2/b,a/3,4":                `line 3, "b,a": another file begins here`,
-		strings.Repeat(",", maxLineSize): "is longer than 1 MiB",
-		"a,b/,":                          "the file describes no runs",
-		"":                               "the file describes no runs",
+		"a,b/1,2/3":       `line 3, "3": it has only 1 cell, and none for b`,
+		"a/0,75":          `line 2, "0,75": column 2 has a value, but no name in the header`,
+		"March/a,b/1,2":   `the header is line 1, "March"`,
+		"sep=,/a,A/1,2":   `line 2, "a,A": the header must name each parameter once, and column 2 is "a" again`,
+		"a/1/\ufeffb/2":   `line 3, "b": another file begins here`,
+		"a,b/1,2/b,a/3,4": `line 3, "b,a": another file begins here`,
+		"a,b/,":           "the file describes no runs",
+		"":                "the file describes no runs",
 	} {
 		_, err := readEach("-", linesOfRows(text))
 		require.ErrorContains(t, err, want)
 	}
+	_, err := readEach("-", strings.Repeat(",", maxLineSize+1))
+	require.ErrorContains(t, err, "is longer than 1 MiB")
 }
 
 func TestEach_SkipsRepeatedHeaders(t *testing.T) {
@@ -127,7 +128,8 @@ func TestEach_QuotesDoubtfulRowsUntilTheyAreAccepted(t *testing.T) {
 		{"resources.cpus\tresources.memory/0,5\t1.500MiB", 2, number, 1},
 	} {
 		_, err := readEach("-", linesOfRows(c.text))
-		require.ErrorContains(t, err, fmt.Sprintf("line %d, %q: ", c.line, strings.Split(c.text, "/")[c.line-1]), c.text)
+		row := strings.Split(c.text, "/")[c.line-1]
+		require.ErrorContains(t, err, fmt.Sprintf("line %d, %q: ", c.line, row), c.text)
 		require.ErrorContains(t, err, c.want)
 		require.ErrorContains(t, err, fmt.Sprint("--accept-row ", c.line))
 		rows, err := readEach("-", linesOfRows(c.text), c.line)

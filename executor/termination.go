@@ -9,7 +9,7 @@ import (
 // terminationReason is why a task stops after its executor has got a signal.
 const terminationReason = "the executor received a termination signal"
 
-// thoroughAfter is how long a command must have run for the thorough check for signals to add less than 1% to its time.
+// thoroughAfter is how long a command must have run for the thorough check for signals to add only 1% to its time.
 const thoroughAfter = 50 * time.Millisecond
 
 // overruleIfTerminated turns the exit of the main process into an interruption if the executor has been told to end.
@@ -17,6 +17,7 @@ const thoroughAfter = 50 * time.Millisecond
 // the task.
 func (t *task) overruleIfTerminated(o *outcome) {
 	if o.selfExited && t.termination.WasSignaled(time.Since(t.startedAt) > thoroughAfter) {
-		*o = outcome{state: agent.Killed, message: "stopped: " + o.message + ", when " + terminationReason, exit: o.exit}
+		message := "stopped: " + o.message + ", when " + terminationReason
+		*o = outcome{state: agent.Killed, message: message, exit: o.exit}
 	}
 }

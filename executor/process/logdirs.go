@@ -24,8 +24,10 @@ const parkingDir = ".parked"
 // openDirs opens the directories that the log's paths lead to now.
 func (o LogOptions) openDirs() (d logDirs, err error) {
 	home := o // of the segments
-	if isRemoved := o.lacksSegmentsTop(); isRemoved && o.Refuge != "" {
-		if home.Sandbox, err = o.openRefuge(); err != nil {
+	isRemoved := o.lacksSegmentsTop()
+	if isRemoved && o.Refuge != "" {
+		home.Sandbox, err = o.openRefuge()
+		if err != nil {
 			return d, err
 		}
 		defer home.Sandbox.Close()
