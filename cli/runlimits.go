@@ -30,7 +30,8 @@ func readEachFile(file string, stdin io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(in, api.MaxRunsInput+1))
 	if len(data) > api.MaxRunsInput {
 		return nil, fmt.Errorf(
-			"it is larger than the limit of %d MiB: split it, and start each part with the same --group", api.MaxRunsInput>>20)
+			"it is larger than the limit of %d MiB: split it, and start each part with the same --group",
+			api.MaxRunsInput>>20)
 	}
 	return data, err
 }
