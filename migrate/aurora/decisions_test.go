@@ -41,6 +41,15 @@ func TestImport_RisksNeedADecision(t *testing.T) {
 	}
 }
 
+func TestCron_StartsNoMissedRun(t *testing.T) {
+	t.Parallel()
+	job := auroratest.Job{Role: "web", Environment: "prod", Name: "a", Cron: "0 1 * * *",
+		Processes: []auroratest.Object{aProcess("run", "./run")}}
+	read, err := FetchJobs(t.Context(), newServer(auroratest.Serve(t, job).URL), nil)
+	require.NoError(t, err)
+	require.EqualValues(t, "skip", Translate(read, "", "")[0].Spec.Schedule.Missed)
+}
+
 func TestDockerParameters_ReportAnAnonymousVolume(t *testing.T) {
 	t.Parallel()
 	jobs := translateClientJob(t, schematest.Set(t, []byte(baseJob), "container",

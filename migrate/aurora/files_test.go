@@ -48,7 +48,7 @@ func TestLoadFiles(t *testing.T) {
 	require.Equal(t, 2, *specs["shop/prod/cart"].Instances)
 
 	s = specs["shop/prod/report"]
-	require.Equal(t, api.Schedule{Cron: "0 3 * * *"}, *s.Schedule)
+	require.Equal(t, api.Schedule{Cron: "0 3 * * *", Missed: api.MissedSkip}, *s.Schedule)
 	require.Equal(t, "shop/report:3", s.Image)
 	require.Equal(t, []string{"./prepare"}, s.Setup)
 	require.Equal(t, "./report --host $PERIGEE_HOST", s.Command)

@@ -137,7 +137,7 @@ func (t *translator) setKind() {
 	switch {
 	case t.Cron != "":
 		s.Kind = api.KindCron
-		s.Schedule = &api.Schedule{Cron: t.Cron}
+		s.Schedule = &api.Schedule{Cron: t.Cron, Missed: api.MissedSkip} // Aurora does not catch up after a failover
 		if cmp.Or(t.Collision, "KILL_EXISTING") == "KILL_EXISTING" {
 			s.Schedule.Overlap = api.OverlapReplace
 		}

@@ -227,8 +227,9 @@ func (s *service) setTriggers(t *types.TriggerConfig) {
 	if c.Concurrency == "queue" {
 		s.Spec.Schedule.Overlap = api.OverlapQueue
 	}
-	if c.MissedFires != "skip" {
-		s.Spec.Schedule.Missed = api.MissedOnce
+	s.Spec.Schedule.Missed = api.MissedOnce
+	if c.MissedFires == "skip" {
+		s.Spec.Schedule.Missed = api.MissedSkip
 	}
 	if c.Timezone == "" {
 		s.AddNote(migrate.Changed, "triggers.schedule", "has no time zone, and becomes UTC")

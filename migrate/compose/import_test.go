@@ -348,6 +348,10 @@ networks: {own: {internal: true}, shared: {external: true, name: backend}}`)
 	require.Contains(t, issuesOf(jobs["a"]), "networks.own.internal: ")
 	require.Equal(t, &api.Schedule{Cron: "0 3 * * *", Zone: "Asia/Tokyo", Overlap: "queue", Missed: "once"},
 		jobs["b"].Spec.Schedule)
+
+	jobs = importText(t, `services: {a: {image: i}}
+jobs: {b: {image: i, triggers: {schedule: [{cron: "0 3 * * *", missed_fires: skip}]}}}`)
+	require.Equal(t, api.MissedSkip, jobs["b"].Spec.Schedule.Missed)
 }
 
 func TestMesosCompose_IsRecognizedByItsExtensions(t *testing.T) {

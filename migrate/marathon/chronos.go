@@ -173,5 +173,6 @@ func (s *step) setEpsilon(c *api.Schedule, epsilon value) {
 	if !ok {
 		epsilon.failType("an ISO 8601 duration, such as PT15M")
 	}
+	c.Missed = api.MissedSkip
 	c.Deadline = api.Duration(min(cmp.Or(p.length(), time.Second), 7*day))
 }

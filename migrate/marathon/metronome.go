@@ -68,6 +68,7 @@ func (s *step) addMetronomeSchedule(v value) {
 	c := api.Schedule{
 		Cron: strings.Join(fields, " "), Zone: zone.text(),
 		Overlap:  api.Overlap(v.get("concurrencyPolicy").enum("allow", "forbid")),
+		Missed:   api.MissedSkip, // a new leader of Metronome schedules from the present
 		Deadline: s.seconds(v.get("startingDeadlineSeconds"), 900, 7*day),
 	}
 	switch _, err := cron.Parse(c.Cron, ""); {

@@ -94,7 +94,8 @@ func TestSchedules(t *testing.T) {
 	}
 	requireImport(t, `{"id": "a.b", "run": {"cmd": "x"},
 		"schedules": [{"cron": "0 1 * * *"}, {"cron": "0 2 * * * *"}, {"cron": "0 0 13 * 5"}]}`,
-		"job:shop/prod/a-b-2", "cron:0 2 * * *,", "overlap:allow", "deadline:15m", "missing schedules[2].cron")
+		"job:shop/prod/a-b-2", "cron:0 2 * * *,", "overlap:allow", "missed:skip", "deadline:15m",
+		"missing schedules[2].cron")
 }
 
 func TestParentsWithDifferentSchedules(t *testing.T) {

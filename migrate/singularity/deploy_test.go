@@ -37,6 +37,13 @@ func TestRequest_Cron(t *testing.T) {
 	}
 }
 
+func TestRequest_StartsOneMissedRun(t *testing.T) {
+	t.Parallel()
+	j := &migrate.Job{Spec: new(api.Spec)}
+	require.NoError(t, (&Request{ID: "a", Type: TypeScheduled, Schedule: "0 1 * * *"}).Apply(j))
+	require.Equal(t, api.MissedOnce, j.Spec.Schedule.Missed)
+}
+
 // translate converts a request and a deploy, given as JSON, as for Singularity's API.
 func translate(t *testing.T, request, deploy string) *migrate.Job {
 	t.Helper()

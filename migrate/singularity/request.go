@@ -146,7 +146,10 @@ func (r *Request) Apply(j *migrate.Job) error {
 		return nil
 	}
 	text, err := r.cronExpr(j)
-	s.Schedule = &api.Schedule{Cron: text, Zone: r.ScheduleTimeZone, Overlap: api.OverlapQueue, MaxRuns: 1}
+	// Singularity stores the next run as a pending task, and launches it however late it is. Further times are lost.
+	s.Schedule = &api.Schedule{
+		Cron: text, Zone: r.ScheduleTimeZone, Overlap: api.OverlapQueue, MaxRuns: 1, Missed: api.MissedOnce,
+	}
 	return err
 }
 

@@ -37,7 +37,7 @@ var RequestSchema = slices.Concat(
 	carried("requestType daemon", "`kind`: `service` for SERVICE and WORKER, `cron` for SCHEDULED, and else `batch`"),
 	carried("owners", "`owners`. For e-mails, set up notifications"),
 	carried("instances", "`instances`, or for ON_DEMAND `max_running`"),
-	carried("schedule quartzSchedule scheduleType", "`schedule.cron`, on the same days"),
+	carried("schedule quartzSchedule scheduleType", "`schedule.cron`, on the same days, with `missed: once`"),
 	carried("scheduleTimeZone", "`schedule.zone`; UTC by default"),
 	carried("numRetriesOnFailure", "`retries`"),
 	carried("taskExecutionTimeLimitMillis", "`timeout`"),
