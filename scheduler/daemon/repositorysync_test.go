@@ -158,13 +158,12 @@ func TestRepositories_AnOrphanWithAScheduleNeedsAttention(t *testing.T) {
 }
 func testRepositories_AnOrphanWithAScheduleNeedsAttention(t *testing.T) {
 	s, r := beginGroupWithTaskTime(t, 0, 0), gittest.New(t)
-	cron := func(job string) string {
-		return strings.Replace(batchFile(job, "./tick"), "batch", "cron", 1) + "schedule: {cron: '0 3 * * *'}\n"
-	}
-	r.Commit("Begin", map[string]string{"a.yaml": cron("shop/prod/old"), "b.yaml": batchFile("shop/prod/b", "./b")})
+	r.Commit("Begin", map[string]string{
+		"a.yaml": cronFile("shop/prod/old", "./tick"), "b.yaml": batchFile("shop/prod/b", "./b"),
+	})
 	p := s.start(withRepositories(t, "shop: {url: '"+r.URL()+"', every: 24h, teams: [shop]}\n"))
 	p.eventually("it is deployed", func() bool { return p.checkRepository("shop").Sync[api.SyncSynced] == 2 })
-	r.Commit("Rename one, and delete the other", map[string]string{"a.yaml": cron("shop/prod/new"), "b.yaml": ""})
+	r.Commit("Replace one", map[string]string{"a.yaml": cronFile("shop/prod/new", "./tock"), "b.yaml": ""})
 	require.Equal(t, "shop/prod/old: its schedule still starts runs, although it is no longer in the repository: "+
 		"`perigee job remove shop/prod/old` removes it", p.checkRepository("shop").Trouble())
 	_, err := p.RemoveJob(t.Context(), "shop/prod/old", client.WriteOptions{})

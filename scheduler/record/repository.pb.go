@@ -23,6 +23,55 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RenameState int32
+
+const (
+	RenameState_RENAME_STATE_WAITING   RenameState = 0 // the job is not paused yet
+	RenameState_RENAME_STATE_TENTATIVE RenameState = 1 // it is paused, but a deploy group may still remove the successor
+	RenameState_RENAME_STATE_DONE      RenameState = 2 // it is paused until its definition returns
+)
+
+// Enum value maps for RenameState.
+var (
+	RenameState_name = map[int32]string{
+		0: "RENAME_STATE_WAITING",
+		1: "RENAME_STATE_TENTATIVE",
+		2: "RENAME_STATE_DONE",
+	}
+	RenameState_value = map[string]int32{
+		"RENAME_STATE_WAITING":   0,
+		"RENAME_STATE_TENTATIVE": 1,
+		"RENAME_STATE_DONE":      2,
+	}
+)
+
+func (x RenameState) Enum() *RenameState {
+	p := new(RenameState)
+	*p = x
+	return p
+}
+
+func (x RenameState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RenameState) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_repository_proto_enumTypes[0].Descriptor()
+}
+
+func (RenameState) Type() protoreflect.EnumType {
+	return &file_scheduler_record_repository_proto_enumTypes[0]
+}
+
+func (x RenameState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RenameState.Descriptor instead.
+func (RenameState) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{0}
+}
+
 // Repository is the deploy status of a Git repository: key "repository/NAME". Its source is set in the configuration.
 type Repository struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -45,6 +94,7 @@ type Repository struct {
 	// The definitions of jobs that have been read but not deployed, by a prefix of RepositoryJob.digest, each with the
 	// job's intent revision when it was first read.
 	Pending       map[uint64]uint64 `protobuf:"bytes,15,rep,name=pending,proto3" json:"pending,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Renames       []*Rename         `protobuf:"bytes,16,rep,name=renames,proto3" json:"renames,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -184,6 +234,82 @@ func (x *Repository) GetPending() map[uint64]uint64 {
 	return nil
 }
 
+func (x *Repository) GetRenames() []*Rename {
+	if x != nil {
+		return x.Renames
+	}
+	return nil
+}
+
+// Rename is a scheduled job that a commit has replaced by one with the same command.
+type Rename struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Successor     string                 `protobuf:"bytes,2,opt,name=successor,proto3" json:"successor,omitempty"`
+	State         RenameState            `protobuf:"varint,3,opt,name=state,proto3,enum=perigee.record.v1.RenameState" json:"state,omitempty"`
+	Revision      uint64                 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"` // of the job; if it has another, somebody else has decided about it since
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rename) Reset() {
+	*x = Rename{}
+	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rename) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rename) ProtoMessage() {}
+
+func (x *Rename) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rename.ProtoReflect.Descriptor instead.
+func (*Rename) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Rename) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *Rename) GetSuccessor() string {
+	if x != nil {
+		return x.Successor
+	}
+	return ""
+}
+
+func (x *Rename) GetState() RenameState {
+	if x != nil {
+		return x.State
+	}
+	return RenameState_RENAME_STATE_WAITING
+}
+
+func (x *Rename) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 // RepositoryProblem is one reason why a commit is not deployed.
 type RepositoryProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -195,7 +321,7 @@ type RepositoryProblem struct {
 
 func (x *RepositoryProblem) Reset() {
 	*x = RepositoryProblem{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	mi := &file_scheduler_record_repository_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +333,7 @@ func (x *RepositoryProblem) String() string {
 func (*RepositoryProblem) ProtoMessage() {}
 
 func (x *RepositoryProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	mi := &file_scheduler_record_repository_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +346,7 @@ func (x *RepositoryProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepositoryProblem.ProtoReflect.Descriptor instead.
 func (*RepositoryProblem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RepositoryProblem) GetText() string {
@@ -250,7 +376,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[2]
+	mi := &file_scheduler_record_repository_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +388,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[2]
+	mi := &file_scheduler_record_repository_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +401,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Commit) GetId() string {
@@ -331,7 +457,7 @@ type RepositoryJob struct {
 
 func (x *RepositoryJob) Reset() {
 	*x = RepositoryJob{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[3]
+	mi := &file_scheduler_record_repository_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -343,7 +469,7 @@ func (x *RepositoryJob) String() string {
 func (*RepositoryJob) ProtoMessage() {}
 
 func (x *RepositoryJob) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[3]
+	mi := &file_scheduler_record_repository_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -356,7 +482,7 @@ func (x *RepositoryJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepositoryJob.ProtoReflect.Descriptor instead.
 func (*RepositoryJob) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RepositoryJob) GetJob() string {
@@ -463,7 +589,7 @@ type GroupOutcome struct {
 
 func (x *GroupOutcome) Reset() {
 	*x = GroupOutcome{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	mi := &file_scheduler_record_repository_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +601,7 @@ func (x *GroupOutcome) String() string {
 func (*GroupOutcome) ProtoMessage() {}
 
 func (x *GroupOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	mi := &file_scheduler_record_repository_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +614,7 @@ func (x *GroupOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOutcome.ProtoReflect.Descriptor instead.
 func (*GroupOutcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{4}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GroupOutcome) GetState() int32 {
@@ -534,7 +660,7 @@ type RepositoryPool struct {
 
 func (x *RepositoryPool) Reset() {
 	*x = RepositoryPool{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[5]
+	mi := &file_scheduler_record_repository_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +672,7 @@ func (x *RepositoryPool) String() string {
 func (*RepositoryPool) ProtoMessage() {}
 
 func (x *RepositoryPool) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[5]
+	mi := &file_scheduler_record_repository_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +685,7 @@ func (x *RepositoryPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepositoryPool.ProtoReflect.Descriptor instead.
 func (*RepositoryPool) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RepositoryPool) GetName() string {
@@ -608,7 +734,7 @@ var File_scheduler_record_repository_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\n" +
-	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xb1\x05\n" +
+	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xe6\x05\n" +
 	"\n" +
 	"Repository\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -626,10 +752,16 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\asuspect\x18\f \x01(\tR\asuspect\x127\n" +
 	"\x05pools\x18\r \x03(\v2!.perigee.record.v1.RepositoryPoolR\x05pools\x12\x18\n" +
 	"\aignored\x18\x0e \x03(\tR\aignored\x12D\n" +
-	"\apending\x18\x0f \x03(\v2*.perigee.record.v1.Repository.PendingEntryR\apending\x1a:\n" +
+	"\apending\x18\x0f \x03(\v2*.perigee.record.v1.Repository.PendingEntryR\apending\x123\n" +
+	"\arenames\x18\x10 \x03(\v2\x19.perigee.record.v1.RenameR\arenames\x1a:\n" +
 	"\fPendingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"?\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8a\x01\n" +
+	"\x06Rename\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1c\n" +
+	"\tsuccessor\x18\x02 \x01(\tR\tsuccessor\x124\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x1e.perigee.record.v1.RenameStateR\x05state\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\"?\n" +
 	"\x11RepositoryProblem\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06scopes\x18\x02 \x03(\tR\x06scopes\"Z\n" +
@@ -668,7 +800,11 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x06commit\x18\x03 \x01(\tR\x06commit\x12\x14\n" +
 	"\x05slots\x18\x04 \x01(\rR\x05slots\x12\x16\n" +
 	"\x06stages\x18\x05 \x03(\tR\x06stages\x12\x12\n" +
-	"\x04gone\x18\x06 \x01(\bR\x04goneB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x04gone\x18\x06 \x01(\bR\x04gone*Z\n" +
+	"\vRenameState\x12\x18\n" +
+	"\x14RENAME_STATE_WAITING\x10\x00\x12\x1a\n" +
+	"\x16RENAME_STATE_TENTATIVE\x10\x01\x12\x15\n" +
+	"\x11RENAME_STATE_DONE\x10\x02B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_repository_proto_rawDescOnce sync.Once
@@ -682,29 +818,34 @@ func file_scheduler_record_repository_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_repository_proto_rawDescData
 }
 
-var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_scheduler_record_repository_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_scheduler_record_repository_proto_goTypes = []any{
-	(*Repository)(nil),        // 0: perigee.record.v1.Repository
-	(*RepositoryProblem)(nil), // 1: perigee.record.v1.RepositoryProblem
-	(*Commit)(nil),            // 2: perigee.record.v1.Commit
-	(*RepositoryJob)(nil),     // 3: perigee.record.v1.RepositoryJob
-	(*GroupOutcome)(nil),      // 4: perigee.record.v1.GroupOutcome
-	(*RepositoryPool)(nil),    // 5: perigee.record.v1.RepositoryPool
-	nil,                       // 6: perigee.record.v1.Repository.PendingEntry
+	(RenameState)(0),          // 0: perigee.record.v1.RenameState
+	(*Repository)(nil),        // 1: perigee.record.v1.Repository
+	(*Rename)(nil),            // 2: perigee.record.v1.Rename
+	(*RepositoryProblem)(nil), // 3: perigee.record.v1.RepositoryProblem
+	(*Commit)(nil),            // 4: perigee.record.v1.Commit
+	(*RepositoryJob)(nil),     // 5: perigee.record.v1.RepositoryJob
+	(*GroupOutcome)(nil),      // 6: perigee.record.v1.GroupOutcome
+	(*RepositoryPool)(nil),    // 7: perigee.record.v1.RepositoryPool
+	nil,                       // 8: perigee.record.v1.Repository.PendingEntry
 }
 var file_scheduler_record_repository_proto_depIdxs = []int32{
-	2, // 0: perigee.record.v1.Repository.commit:type_name -> perigee.record.v1.Commit
-	3, // 1: perigee.record.v1.Repository.jobs:type_name -> perigee.record.v1.RepositoryJob
-	2, // 2: perigee.record.v1.Repository.failing:type_name -> perigee.record.v1.Commit
-	1, // 3: perigee.record.v1.Repository.problems:type_name -> perigee.record.v1.RepositoryProblem
-	5, // 4: perigee.record.v1.Repository.pools:type_name -> perigee.record.v1.RepositoryPool
-	6, // 5: perigee.record.v1.Repository.pending:type_name -> perigee.record.v1.Repository.PendingEntry
-	4, // 6: perigee.record.v1.RepositoryJob.outcome:type_name -> perigee.record.v1.GroupOutcome
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	4, // 0: perigee.record.v1.Repository.commit:type_name -> perigee.record.v1.Commit
+	5, // 1: perigee.record.v1.Repository.jobs:type_name -> perigee.record.v1.RepositoryJob
+	4, // 2: perigee.record.v1.Repository.failing:type_name -> perigee.record.v1.Commit
+	3, // 3: perigee.record.v1.Repository.problems:type_name -> perigee.record.v1.RepositoryProblem
+	7, // 4: perigee.record.v1.Repository.pools:type_name -> perigee.record.v1.RepositoryPool
+	8, // 5: perigee.record.v1.Repository.pending:type_name -> perigee.record.v1.Repository.PendingEntry
+	2, // 6: perigee.record.v1.Repository.renames:type_name -> perigee.record.v1.Rename
+	0, // 7: perigee.record.v1.Rename.state:type_name -> perigee.record.v1.RenameState
+	6, // 8: perigee.record.v1.RepositoryJob.outcome:type_name -> perigee.record.v1.GroupOutcome
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_repository_proto_init() }
@@ -712,19 +853,20 @@ func file_scheduler_record_repository_proto_init() {
 	if File_scheduler_record_repository_proto != nil {
 		return
 	}
-	file_scheduler_record_repository_proto_msgTypes[3].OneofWrappers = []any{}
+	file_scheduler_record_repository_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_repository_proto_rawDesc), len(file_scheduler_record_repository_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   7,
+			NumEnums:      1,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_scheduler_record_repository_proto_goTypes,
 		DependencyIndexes: file_scheduler_record_repository_proto_depIdxs,
+		EnumInfos:         file_scheduler_record_repository_proto_enumTypes,
 		MessageInfos:      file_scheduler_record_repository_proto_msgTypes,
 	}.Build()
 	File_scheduler_record_repository_proto = out.File

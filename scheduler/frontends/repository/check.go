@@ -28,6 +28,7 @@ const (
 func (f *follower) check(ctx context.Context) {
 	repo := proto.CloneOf(f.storedRecord())
 	commit, err := f.syncTip(ctx, repo)
+	f.awaitsRename = !f.isQuarantined() && f.advanceRenames(ctx, repo)
 	if ctx.Err() != nil {
 		f.abandon(ctx, repo)
 		return

@@ -37,19 +37,21 @@ func (f *follower) deploy(
 	if err != nil {
 		return err
 	}
-	next := &record.Repository{Jobs: jobRecords, Pools: poolRecords, Ignored: abridgeIgnored(m.Ignored)}
+	renames, returned := f.findRenames(v, repo, jobRecords, changes)
+	next := &record.Repository{
+		Jobs: jobRecords, Pools: poolRecords, Ignored: abridgeIgnored(m.Ignored), Renames: renames,
+	}
 	if err := checkContents(next, changes); err != nil {
 		return err
 	}
-	ctx = f.WithPrincipal(ctx, &f.Repository)
-	parent := &http.Request{RemoteAddr: "127.0.0.1:0", Header: http.Header{}}
-	c, err := client.New("http://perigee", client.WithUserAgent("repository"),
-		client.WithCopyProgress(func([]api.CopyProgress) bool { return false }), // the commit waits instead
-		client.WithHTTPClient(&http.Client{Transport: inprocess.Transport{API: f.API(), Parent: parent}}))
+	ctx, c, err := f.newClient(ctx)
 	if err != nil {
 		return err
 	}
 	if err := f.prepare(ctx, c, repo, changes, pools); err != nil {
+		return err
+	}
+	if err := f.saveRenames(ctx, c, repo, renames, returned); err != nil {
 		return err
 	}
 	if pools, err = f.setPools(ctx, c, repo, commit, pools); err != nil {
@@ -66,6 +68,15 @@ func (f *follower) deploy(
 	}
 	repo.Jobs, repo.Pools, repo.Ignored = next.Jobs, next.Pools, next.Ignored
 	return nil
+}
+
+// newClient returns a client of the API, and the context that gives its requests the repository's permissions.
+func (f *follower) newClient(ctx context.Context) (context.Context, *client.Client, error) {
+	parent := &http.Request{RemoteAddr: "127.0.0.1:0", Header: http.Header{}}
+	c, err := client.New("http://perigee", client.WithUserAgent("repository"),
+		client.WithCopyProgress(func([]api.CopyProgress) bool { return false }), // the commit waits instead
+		client.WithHTTPClient(&http.Client{Transport: inprocess.Transport{API: f.API(), Parent: parent}}))
+	return f.WithPrincipal(ctx, &f.Repository), c, err
 }
 
 // startAll starts the deploys of all files that need not wait.

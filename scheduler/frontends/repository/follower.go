@@ -24,6 +24,7 @@ type follower struct {
 	lastOutcome   atomic.Pointer[outcome] // of the last check; nil before the first
 	fetchFailures int                     // consecutive checks that failed to get a commit
 	quarantined   atomic.Bool             // at the last check
+	awaitsRename  bool                    // a rename waits for a deploy group or a run
 	safeCommit    string                  // ID of the commit that the last completed check has read
 }
 
@@ -65,7 +66,7 @@ func (f *follower) run() {
 			close(done)
 		}
 		delay := f.Every.Std()
-		if last := f.lastOutcome.Load(); last != nil && last.waits {
+		if last := f.lastOutcome.Load(); f.awaitsRename || last != nil && last.waits {
 			delay = min(delay, waitPollInterval)
 		}
 		next.Reset(delay)

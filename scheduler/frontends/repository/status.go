@@ -152,7 +152,7 @@ func visibleJobs(v *engine.View, rec *record.Repository, vis visibility) (jobs [
 func isScheduled(v *engine.View, key string) bool {
 	job := v.Job(key)
 	spec, err := api.ParseSpec(v.Deploy(key, job.GetDeploy()).GetSpec())
-	return err == nil && spec.Schedule != nil && !job.Paused
+	return err == nil && spec.Schedule != nil && !job.Paused && !job.Removing
 }
 
 // withOtherOwners accounts for jobs that another repository defines too. One that has moved there is not an orphan.
