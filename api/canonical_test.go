@@ -113,7 +113,7 @@ func TestDefaults(t *testing.T) {
 	got, err = json.Marshal(filled.Schedule)
 	require.NoError(t, err)
 	require.JSONEq(t,
-		`{"cron":"*/5 * * * *","zone":"Europe/Berlin","overlap":"forbid","missed":"skip","deadline":"1m","max_runs":10,"max_missed":10}`, string(got))
+		`{"cron":"*/5 * * * *","zone":"Europe/Berlin","overlap":"forbid","max_runs":10,"max_missed":10}`, string(got))
 	require.Nil(t, filled.Restart, "of services")
 
 	s.Health = nil

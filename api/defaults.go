@@ -38,9 +38,9 @@ const (
 )
 
 // WithDefaults returns a copy of s with defaults for all missing fields, except User and Unreachable, whose
-// defaults are part of the scheduler's configuration, and those that depend on the occasion, such as Stop.Drain.
-// It does not modify s, but the copy shares the maps and slices that have no defaults (environment, labels, lists of
-// strings): treat them as read-only.
+// defaults are part of the scheduler's configuration, and those that depend on the occasion, such as Stop.Drain and
+// Schedule.Missed. It does not modify s, but the copy shares the maps and slices that have no defaults (environment,
+// labels, lists of strings): treat them as read-only.
 // WithDefaults is idempotent. It uses the defaults of a new deploy; for an existing one, use WithDefaultsOf.
 func (s Spec) WithDefaults() Spec { return s.WithDefaultsOf(CurrentDefaults) }
 
@@ -148,8 +148,10 @@ func (s *Schedule) withDefaults() *Schedule {
 	s = cloneOrNew(s)
 	setDefault(&s.Zone, "UTC")
 	setDefault(&s.Overlap, OverlapForbid)
-	setDefault(&s.Missed, MissedSkip)
-	setDefault(&s.Deadline, DefaultCronDeadline)
+	if s.HasMissedPolicy() { // no value stands for the absence of both
+		setDefault(&s.Missed, MissedSkip)
+		setDefault(&s.Deadline, DefaultCronDeadline)
+	}
 	setDefault(&s.MaxRuns, DefaultCronMax)
 	setDefault(&s.MaxMissed, DefaultCronMax)
 	return s

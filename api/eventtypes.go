@@ -177,7 +177,7 @@ var runEvents = kindTable{
 					Reason: "no success within 2h: the run is still active",
 				}
 			}},
-		{name: "missed", doc: "Scheduled runs fell into an outage and were not caught up. `run` is the last of them.",
+		{name: "missed", doc: "Scheduled runs did not start in time, and were not caught up. `run` is the last of them.",
 			always: "reason", example: func(d *EventData) {
 				*d = EventData{
 					Job:    "ops/prod/tick",

@@ -375,12 +375,12 @@ const (
 	OverlapQueue   Overlap = "queue"   // the new run waits
 )
 
-// Missed is what a cron does about runs that were due while no scheduler was running.
+// Missed is what a scheduled job does about runs that did not start in time.
 type Missed string
 
 // The missed-run policies.
 const (
-	MissedSkip Missed = "skip" // they are recorded as missed (the default)
+	MissedSkip Missed = "skip" // they are recorded as missed
 	MissedOnce Missed = "once" // the latest is run
 	MissedAll  Missed = "all"  // all are run, but no more than the latest `max_missed`
 )
@@ -395,9 +395,12 @@ type Schedule struct {
 	Zone string `json:"zone,omitempty" otherwise:"timezone,tz" mask:"none"`
 	// What happens when a run is due while another is active; forbid by default. For workflows, the default is `queue`.
 	Overlap Overlap `json:"overlap,omitempty"`
-	// What happens to runs that were due while there was no leader, or while a workflow was paused; skip by default.
+	// What happens to runs that were due while there was no leader or no Mesos master, between a backup and its
+	// restore, or while a workflow was paused. If it is not set, an outage is followed by `once` for a cron job and
+	// `all` for a workflow, and a pause or a restore by `skip`.
 	Missed Missed `json:"missed,omitempty"`
-	// How late a run may be started before it counts as missed; 1m by default.
+	// How late a run may be started before it counts as missed; 1m by default. If you set it, `missed` defaults to
+	// `skip`.
 	Deadline Duration `json:"deadline,omitempty"`
 	// How many runs may be active with `overlap: allow`, or wait with `queue`; 10 by default. For workflows, the
 	// default is 100.

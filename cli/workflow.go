@@ -38,7 +38,7 @@ but the next task waits until 'perigee workflow resume'.
 
 While a workflow is paused, no run begins, no task starts, and no failed task is retried.
 Timeouts keep counting. Teardowns wait too, unless their run is cancelled or has timed out.
-The job field schedule.missed says which of the missed intervals run after the pause.` + bulkHelp
+The missed intervals run after the pause only if the job field schedule.missed says so.` + bulkHelp
 	c.Example = "  perigee workflow pause growth/prod/report --reason 'warehouse is being moved' --for 2h"
 	return c
 }
@@ -46,8 +46,8 @@ The job field schedule.missed says which of the missed intervals run after the p
 func workflowResumeCommand(a *app) *cobra.Command {
 	c := resumeCommand(a)
 	c.Short, c.ValidArgsFunction = "Resume a paused workflow", completeJobs(a, api.KindWorkflow)
-	c.Long = `Resumes a paused workflow: its waiting tasks start, and new runs can begin. The job field
-schedule.missed says which of the intervals that were due during the pause still run.` + bulkHelp
+	c.Long = `Resumes a paused workflow: its waiting tasks start, and new runs can begin. The intervals
+that were due during the pause run only if the job field schedule.missed says so.` + bulkHelp
 	c.Example = "  perigee workflow resume growth/prod/report"
 	return c
 }

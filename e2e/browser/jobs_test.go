@@ -283,6 +283,22 @@ func TestUI_OffersWhatTheVisitorMayDo(t *testing.T) {
 	b.AwaitText("operator")
 }
 
+func TestBrowser_CronShowsWhatAPauseSkipped(t *testing.T) {
+	w := e2e.Begin(t)
+	b := chromium.NewTab(t, w.URL)
+	job := w.JobName("tick")
+	w.Must("deploy", w.JobFile("tick", `
+job: JOB
+kind: cron
+schedule: {cron: "@every 1s"}
+command: "true"
+resources: {cpus: 0.05, memory: 16MiB}
+`))
+	b.Open("/ui/jobs/" + job)
+	w.Must("pause", job, "--for", "3s")
+	b.AwaitText("the job was paused, which skipped these")
+}
+
 func TestBrowser_CronInWords(t *testing.T) {
 	w := e2e.Begin(t)
 	b := chromium.NewTab(t, w.URL)

@@ -63,6 +63,7 @@ func (m *master) handleSubscribed(e Subscribed) {
 	m.emit(&record.Event{Type: "scheduler.subscribed", Object: m.leader.Scheduler, Message: e.Master})
 	m.recordUnsubscribed(0)
 	m.touchRollouts()
+	m.runs.releaseHeldSchedules()
 	m.offers.large = largeLaunches{}
 	m.mesos.number++
 	m.mesos.windows = newWindows(e.Window)

@@ -134,8 +134,8 @@ func TestOutage_CronSkipsIfItsLastRunContinues(t *testing.T) {
 		require.Contains(t, w.transcript("wait 5s"), skipped)
 	})
 	w := newWorld(t)
-	require.NotContains(t, w.transcript(append(busyCron, "disconnect", "wait 5m")...), skipped)
-	require.Contains(t, w.transcript("wait 15s"), skipped)
+	require.NotContains(t, w.transcript(append(busyCron, "disconnect", "wait 10m")...), "run.skipped")
+	require.Contains(t, w.transcript("connect", "wait 5s"), "no scheduler started these 10 runs in time")
 }
 
 func TestOutage_PostponedCronSurvivesACorrectionOfTheClock(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -36,8 +35,12 @@ func (rn *runs) setSchedule(j *job) error {
 func (rn *runs) changeSchedule(j *job, old *api.Schedule) {
 	rec := rn.editJob(j)
 	now := max(rec.DecidedThrough, rn.wall()/1000) // another leader's clock may have been ahead
-	hasIntervals, current := j.hasIntervals(old, now), j.target().class.spec.Schedule
-	if hasIntervals && interval.IsChange(old, current) {
+	if old != nil && rec.Paused && j.kind() == api.KindCron {
+		rn.missThrough(j, now, missedInPause)
+	}
+	hasIntervals := j.hasIntervals(old, now)
+	endsSchedule := hasIntervals && interval.IsChange(old, j.target().class.spec.Schedule)
+	if endsSchedule {
 		rec.PastSchedules = j.pastSchedulesWith(old, now)
 		now = rec.PastSchedules[len(rec.PastSchedules)-1].Until
 	}
@@ -72,19 +75,18 @@ func (j *job) pastSchedulesWith(s *api.Schedule, now int64) []*record.PastSchedu
 
 // hasUndecided reports whether intervals of a workflow have ended without a run or a record, as they do in a pause.
 func (j *job) hasUndecided(now int64) bool {
-	next := j.cron.Next(j.rec.DecidedThrough)
-	return j.kind() == api.KindWorkflow && next != 0 && next <= now
+	return j.kind() == api.KindWorkflow && j.hasDueInstant(now)
 }
 
-// resumeSchedule handles the instants that came during a pause. A workflow has missed them, and a cron skips them.
+// hasDueInstant reports whether an instant of a job with a schedule has come, and is not decided yet.
+func (j *job) hasDueInstant(now int64) bool {
+	next := j.cron.Next(j.rec.DecidedThrough)
+	return next != 0 && next <= now
+}
+
+// resumeSchedule handles the instants that came during a pause.
 func (rn *runs) resumeSchedule(j *job) {
-	now := rn.wall() / 1000
-	if j.kind() == api.KindWorkflow {
-		instants, more := rn.dueInstants(j, now)
-		rn.decideMissed(j, instants, more, true)
-	}
-	rec := rn.editJob(j)
-	rec.DecidedThrough = max(rec.DecidedThrough, now)
+	rn.missThrough(j, rn.wall()/1000, missedInPause)
 	rn.armCronTimer(j)
 }
 
@@ -121,7 +123,7 @@ func (rn *runs) handleCronTimer(j *job, at int64) {
 		return
 	}
 	j.nextInstant = 0
-	if !rn.postponeSkip(j) {
+	if !rn.holdForMesos(j) && !rn.postponeSkip(j) {
 		rn.decideCron(j)
 	}
 }
@@ -180,21 +182,27 @@ func (rn *runs) decideCron(j *job) {
 	if !j.isScheduled() {
 		return
 	}
-	through := rn.wall() / 1000
+	through, schedule := rn.wall()/1000, j.target().class.spec.Schedule
+	if !schedule.HasMissedPolicy() {
+		rn.missThrough(j, min(rn.restoredAt(), through), missedInRestore)
+	}
 	instants, more := rn.dueInstants(j, through)
 	if len(instants) == 0 {
 		rn.armCronTimer(j)
 		return
 	}
-	schedule := j.target().class.spec.Schedule
 	noticedAt := (rn.wall() - postponedFor) / 1000
 	onTime, minLate := 0, min(more, 1) // leave one late instant, to report the earlier ones with
 	for onTime < len(instants)-minLate &&
-		noticedAt-instants[len(instants)-1-onTime] <= int64(schedule.Deadline.Std()/time.Second) {
+		noticedAt-instants[len(instants)-1-onTime] <= int64(schedule.MaxDelay().Std()/time.Second) {
 		onTime++
 	}
 	late, due := instants[:len(instants)-onTime], instants[len(instants)-onTime:]
-	rn.decideMissed(j, late, more, false)
+	cause := missedInOutage
+	if len(late) > 0 && late[len(late)-1] <= rn.restoredAt() {
+		cause = missedInRestore
+	}
+	rn.decideMissed(j, late, more, cause)
 	for _, instant := range due {
 		rn.decideInstant(j, schedule, instant)
 	}
@@ -202,53 +210,6 @@ func (rn *runs) decideCron(j *job) {
 	rec.DecidedThrough = max(rec.DecidedThrough, instants[len(instants)-1])
 	rn.awaitSuccess(j, instants[0])
 	rn.armCronTimer(j)
-}
-
-// decideMissed applies the missed-run policy to instants that no scheduler decided in time, or that fell in a pause.
-// before is the number of missed instants that precede late.
-func (rn *runs) decideMissed(j *job, late []int64, before int, paused bool) {
-	s := j.target().class.spec.Schedule
-	catchUp, limit := 0, len(late)-min(before, 1)
-	switch s.Missed {
-	case api.MissedOnce:
-		catchUp = min(1, limit)
-	case api.MissedAll:
-		catchUp = min(s.MaxMissed, limit)
-	}
-	missed := late[:len(late)-catchUp]
-	if len(missed) > 0 {
-		rn.recordMissed(j, missed, before, paused)
-	}
-	for _, instant := range late[len(late)-catchUp:] {
-		if stop := rn.activeStop(api.WorkCrons); stop != nil {
-			rn.createScheduledRun(j, instant, runSkipped, StopReason(stop))
-			continue
-		}
-		state := runWaiting
-		if j.runs.n == 0 || s.Overlap == api.OverlapAllow && j.runs.active < s.MaxRuns {
-			state = runActive
-		}
-		rn.createScheduledRun(j, instant, state, "")
-	}
-}
-
-// recordMissed records that some undecided instants get no run, and neither do a number of them before those.
-func (rn *runs) recordMissed(j *job, missed []int64, before int, paused bool) {
-	last, n := missed[len(missed)-1], len(missed)+before
-	reason := "no scheduler started it in time"
-	switch {
-	case paused:
-		reason = "the workflow was paused"
-	case before == cron.MoreCap:
-		reason = fmt.Sprintf("no scheduler started these %d or more runs in time; this is the last of them", n)
-	case n > 1:
-		reason = fmt.Sprintf("no scheduler started these %d runs in time; this is the last of them", n)
-	}
-	rec := &record.Run{Id: instantID(last), Instant: last, Missed: uint32(n)}
-	if j.kind() == api.KindWorkflow {
-		rec.Since = j.cron.Before(j.rec.DecidedThrough + 1)
-	}
-	rn.newRun(j, j.withInterval(rec), binding{}, runMissed, reason+j.backfillHint(rec))
 }
 
 // backfillHint returns a reason suffix with the command that backfills a workflow's missed intervals, "" for a cron.

@@ -55,6 +55,9 @@ func (j *job) outcomeAt(instant int64) (record.RunState, string) {
 		}
 		return r.rec.State, text
 	}
+	if instant > j.rec.DecidedThrough { // see holdForMesos
+		return runWaiting, "the run waits for a Mesos master"
+	}
 	return runMissed, outcomeText[runMissed]
 }
 

@@ -215,7 +215,8 @@ type runs struct {
 	offers    *offers
 	retention *retention
 
-	staged map[uint64]stagedInput // by sequence number
+	staged       map[uint64]stagedInput // by sequence number
+	heldForMesos []*job                 // see holdForMesos
 }
 
 // pools limits how many child runs of workflows use a shared resource concurrently.

@@ -37,6 +37,8 @@ func (fs *workflows) upstreamWait(w *run) (reason string, dep dependency, blocke
 			return fmt.Sprintf("waits for a successful run of %s", a.Job), dep, false
 		case latest && j.isBusy(&fs.ledger):
 			return fmt.Sprintf("waits for %s, which has an unfinished run", a.Job), dep, false
+		case latest && j.isScheduled() && j.hasDueInstant(fs.wall()/1000): // it may be held for Mesos
+			return fmt.Sprintf("waits for %s, which is due", a.Job), dep, false
 		case latest:
 		case j.cron == nil:
 			return fmt.Sprintf("waits for %s, which has no schedule any more", a.Job), dep, true

@@ -108,6 +108,13 @@ func (r *releasedState) releasedFacts() facts {
 	maps.DeleteFunc(all, func(name string, _ any) bool {
 		return strings.Contains(name, "store/prod/db") && strings.HasSuffix(name, ".spec.update.on_failure")
 	})
+	// Releases have shown defaults for these two. No stored spec of theirs sets missed to skip, or a deadline.
+	for name, value := range all {
+		if schedule, ok := strings.CutSuffix(name, ".schedule.missed"); ok && value == "skip" {
+			delete(all, name)
+			delete(all, schedule+".schedule.deadline")
+		}
+	}
 	if r.release != "19a368b" {
 		return all
 	}

@@ -21,8 +21,9 @@ func TestTimersWakeTheLoop(t *testing.T) {
 		w.watch = func(s *engine.Stats) { s.OnStep = func(time.Duration) { steps.Add(1) } }
 		w.start()
 		w.advance(time.Until(time.Now().Truncate(time.Minute).Add(90 * time.Second))) // half past a minute
-		w.do(put(w, api.Spec{Job: "etl/prod/tick", Kind: api.KindCron,
-			Schedule: &api.Schedule{Cron: "* * * * *", Overlap: api.OverlapAllow}}))
+		// With this policy, it needs no subscription, whose timers would cause steps too.
+		schedule := &api.Schedule{Cron: "* * * * *", Overlap: api.OverlapAllow, MaxRuns: 100, Missed: api.MissedAll}
+		w.do(put(w, api.Spec{Job: "etl/prod/tick", Kind: api.KindCron, Schedule: schedule}))
 		begun := steps.Load()
 		count := func() int {
 			n := 0
@@ -172,12 +173,13 @@ func TestClockThatIsSetForward(t *testing.T) {
 	inBubble(t, func(w *world) {
 		var clock setClock
 		w.start(clock.options)
+		w.subscribe()
 		w.do(everyMinute(w))
 		w.advance(30 * time.Second)
 		require.Empty(w, instants(w))
 		clock.set(2 * time.Minute)
 		w.advance(10 * time.Second)
-		require.Equal(w, []string{"00:01 missed", "00:02 active"}, instants(w))
+		require.Equal(w, []string{"00:01 active", "00:02 active"}, instants(w))
 	})
 }
 

@@ -44,6 +44,7 @@ func TestSkew_HandOversNeitherRepeatNorMissInstants(t *testing.T) {
 				require.NoError(s, b.engine.StepDown(s.Context()))
 				s.quiesce()
 				s.requireLeader(a)
+				a.subscribe() // it cannot queue more runs for an absent master
 				a.advance(time.Second)
 				due := int(ahead.now().Truncate(time.Minute).Sub(first) / time.Minute)
 				require.Equal(s, due, s.decided(a, first), "what it is ahead by is decided at once")

@@ -69,7 +69,7 @@ var runStateValues = []godoc.Value{
 	{Text: "failed", Meaning: "failed more often than `retries` allows"},
 	{Text: "cancelled", Meaning: "was cancelled"},
 	{Text: "skipped", Meaning: "was not started, because an earlier run was in progress"},
-	{Text: "missed", Meaning: "was due while no scheduler was there, and was not caught up on"},
+	{Text: "missed", Meaning: "was due in an outage or a workflow's pause, and was not caught up on"},
 }
 
 var roleValues = []godoc.Value{

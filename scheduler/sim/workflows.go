@@ -107,7 +107,8 @@ func (u *users) workflow(j workflowJob) *api.Spec {
 	if j.schedule != "" {
 		spec.Schedule = &api.Schedule{Cron: j.schedule, Zone: "Europe/Berlin",
 			Overlap: []api.Overlap{"", "", api.OverlapAllow, api.OverlapReplace, api.OverlapForbid}[rng.IntN(5)],
-			Missed:  []api.Missed{api.MissedSkip, api.MissedOnce, api.MissedAll}[rng.IntN(3)], MaxRuns: 2 + rng.IntN(4)}
+			Missed:  []api.Missed{"", api.MissedSkip, api.MissedOnce, api.MissedAll}[rng.IntN(4)],
+			MaxRuns: 2 + rng.IntN(4)}
 	}
 	if rng.IntN(3) == 0 {
 		spec.Timeout = api.Duration(u.w.randDuration(10*time.Minute) + time.Minute)

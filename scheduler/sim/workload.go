@@ -20,7 +20,7 @@ func (w *world) plainSpec(job string, kind api.Kind) *api.Spec {
 		spec.Schedule = &api.Schedule{
 			Cron: pick(w, "* * * * *", "*/5 * * * *", dstSchedule), Zone: "Europe/Berlin",
 			Overlap:  pick(w, api.OverlapForbid, api.OverlapReplace, api.OverlapAllow, api.OverlapQueue),
-			Missed:   pick(w, api.MissedSkip, api.MissedOnce, api.MissedAll),
+			Missed:   pick(w, "", api.MissedSkip, api.MissedOnce, api.MissedAll),
 			Deadline: pick(w, 0, seconds(w, 30, 120)), MaxMissed: w.rng.IntN(5),
 			SucceedWithin: pick(w, 0, seconds(w, 60, 300)),
 		}

@@ -65,7 +65,7 @@ type Cron struct {
 	Job     string `json:"job"`
 	Run     int    `json:"run"`               // started under the job's policies
 	Missed  int    `json:"missed,omitempty"`  // recorded as missed
-	Skipped int    `json:"skipped,omitempty"` // skipped because another run is in progress
+	Skipped int    `json:"skipped,omitempty"` // skipped because another run is in progress, or by a pause
 }
 
 // Deploy is a deploy that will continue.
@@ -282,7 +282,7 @@ func (f *forecast) addCrons() {
 		case record.RunState_RUN_STATE_MISSED:
 			c.Missed += max(int(r.Missed), 1)
 		case record.RunState_RUN_STATE_SKIPPED:
-			c.Skipped++
+			c.Skipped += max(int(r.Missed), 1)
 		default:
 			c.Run++
 		}
