@@ -40,7 +40,7 @@ type Planned struct {
 // PlannedJob is the admission result for one job.
 type PlannedJob struct {
 	Rejection *admit.Rejection // nil if the job would be admitted
-	Warnings  []string         // about workflows that would no longer run, runs that keep their deploy, and lost dates
+	Warnings  []string         // about workflows that would no longer run, runs that keep their deploy, and schedules
 }
 
 func (ds *deploys) plan(op PlanJobs) Result {
@@ -61,7 +61,7 @@ func (ds *deploys) plan(op PlanJobs) Result {
 		}
 		if result.Rejection == nil && planned.Rejection == nil {
 			result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
-			result.Warnings = append(result.Warnings, ds.lostDateWarnings(ds.jobByKey[job.Key()], job.Root().Full)...)
+			result.Warnings = append(result.Warnings, ds.scheduleWarnings(ds.jobByKey[job.Key()], job.Root().Full)...)
 		}
 		planned.Jobs = append(planned.Jobs, result)
 	}

@@ -38,14 +38,15 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	interrupts := replaced != nil && ds.interruptionNote(replaced) != ""
 	scaleWarnings := ds.timedScaleWarnings(op.Job, op.BasedOn)
 	downgradeWarnings := j.downgradeWarnings(op.Job.Root())
-	lostDates := ds.lostDateWarnings(j, op.Job.Root().Full)
+	scheduleWarnings := ds.scheduleWarnings(j, op.Job.Root().Full)
 	result := ds.putUnit(units[0], units[1:], op, actor)
 	if result.Began {
 		j = ds.jobByKey[op.Job.Key()]
 		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), downgradeWarnings, ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
-			ds.newStayCheck().warnings(j, cl), steps.HealthSkipWarnings(j.rec, cl.spec), lostDates, result.Warnings)
+			ds.newStayCheck().warnings(j, cl), steps.HealthSkipWarnings(j.rec, cl.spec), scheduleWarnings,
+			result.Warnings)
 		if j.rollout != nil && j.rollout.rec.StopsFirst {
 			result.Warnings = append(result.Warnings, steps.InheritedStopFirstWarning)
 		}
@@ -283,7 +284,7 @@ func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	if j.cron != nil {
 		schedule = j.target().class.spec.Schedule
 	}
-	lostDates := ds.lostDateWarnings(j, d.class.spec) // for the record: nobody reads the response to a repository
+	scheduleWarnings := ds.scheduleWarnings(j, d.class.spec) // for the record: nobody reads the response to a repository
 	ds.editJob(j).Deploy = d.rec.Number
 	ds.runs.changeSchedule(j, schedule)
 	ds.prepareInstances(j, d, rec)
@@ -294,7 +295,7 @@ func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	spec := d.class.spec
 	switch {
 	case spec.Kind != api.KindService:
-		ds.succeedImmediately(j, d, strings.Join(lostDates, "; "))
+		ds.succeedImmediately(j, d, strings.Join(scheduleWarnings, "; "))
 	case d.rec.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE:
 		ds.deployInPlace(j, d, rec)
 	case j.rec.Paused:

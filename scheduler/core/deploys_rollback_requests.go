@@ -73,9 +73,9 @@ func (ds *deploys) rollBack(j *job, op RollBack, decision record.Rollback, actor
 	if op.Message == "" {
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
-	lostDates := ds.lostDateWarnings(j, to.class.spec)
+	scheduleWarnings := ds.scheduleWarnings(j, to.class.spec)
 	result := ds.startRollback(j, to, decision.Earlier, op.Notes, actor)
-	result.Warnings = append(result.Warnings, lostDates...)
+	result.Warnings = append(result.Warnings, scheduleWarnings...)
 	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
 	return result, nil
 }

@@ -37,7 +37,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 		if j := gs.jobByKey[job.Key()]; j != nil {
 			result.Warnings = append(result.Warnings, steps.HealthSkipWarnings(j.rec, job.Root().Full)...)
 			result.Warnings = append(result.Warnings, j.downgradeWarnings(job.Root())...)
-			result.Warnings = append(result.Warnings, gs.lostDateWarnings(j, job.Root().Full)...)
+			result.Warnings = append(result.Warnings, gs.scheduleWarnings(j, job.Root().Full)...)
 		}
 		units += 1 + len(job.Tasks())
 		gs.submitMember(rec.Members[i], job, op.basedOn(job), rec.Author)

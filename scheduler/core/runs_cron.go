@@ -50,6 +50,9 @@ func (rn *runs) changeSchedule(j *job, old *api.Schedule) {
 	if j.cron != nil && !(hasIntervals && j.hasUndecided(now)) {
 		rec.DecidedThrough = now
 	}
+	if endsSchedule && j.kind() == api.KindWorkflow {
+		rn.fillLostDates(j)
+	}
 	rn.armCronTimer(j)
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// lostDateWarnings names the dates that a workflow would lose if a spec, with its defaults, were deployed now. j may be
-// nil.
-func (s *state) lostDateWarnings(j *job, spec *api.Spec) []string {
+// scheduleWarnings says which runs a workflow would gain or lose if a spec, with its defaults, were deployed now. j may
+// be nil.
+func (s *state) scheduleWarnings(j *job, spec *api.Spec) []string {
 	if j == nil || j.timeline == nil || j.kind() != api.KindWorkflow {
 		return nil
 	}
@@ -25,6 +25,31 @@ func (s *state) lostDateWarnings(j *job, spec *api.Spec) []string {
 		return nil // admission rejects the schedule
 	}
 	return timeline.ChangeWarnings(j.rec.Key)
+}
+
+// fillLostDates gives each date that a workflow's change of schedule would leave out an interval, and starts the runs
+// that this makes due. Instants that are still undecided, as in a pause, are decided with the others.
+func (rn *runs) fillLostDates(j *job) {
+	filled, added := j.timeline.Fill()
+	if len(added) == 0 {
+		return
+	}
+	rn.charge(len(added) * unitsPerInstant)
+	rn.setTimeline(j, filled)
+	for _, instant := range added {
+		if instant <= j.rec.DecidedThrough {
+			rn.startLate(j, instant)
+		}
+	}
+}
+
+// setTimeline replaces the timeline of a job with a split one.
+func (rn *runs) setTimeline(j *job, t *interval.Timeline) {
+	rn.editJob(j).PastSchedules = t.PastSchedules()
+	j.timeline = t
+	if err := rn.setSchedule(j); err != nil {
+		panic(err) // it parses nothing, since j.timeline has all the schedules
+	}
 }
 
 // tiling is the intervals of a workflow, and which of them are complete.
@@ -59,11 +84,7 @@ func (fs *workflows) recordSplit(j *job, t tiling) {
 	if t.timeline == j.cron {
 		return
 	}
-	fs.editJob(j).PastSchedules = t.timeline.PastSchedules()
-	j.timeline = t.timeline
-	if err := fs.runs.setSchedule(j); err != nil {
-		panic(err) // it parses nothing, since j.timeline has all the schedules
-	}
+	fs.runs.setTimeline(j, t.timeline)
 	if t.coverage != nil {
 		fs.runs.setCoverage(j, t.coverage)
 	}

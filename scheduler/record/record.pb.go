@@ -2230,7 +2230,8 @@ type PastSchedule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cron          string                 `protobuf:"bytes,1,opt,name=cron,proto3" json:"cron,omitempty"` // empty if the job had no schedule
 	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
-	Until         int64                  `protobuf:"varint,3,opt,name=until,proto3" json:"until,omitempty"` // it gave the due times up to and including this one (Unix seconds)
+	Until         int64                  `protobuf:"varint,3,opt,name=until,proto3" json:"until,omitempty"`    // it gave the due times up to and including this one (Unix seconds)
+	Due           []int64                `protobuf:"varint,4,rep,packed,name=due,proto3" json:"due,omitempty"` // if set, its only due times, in order: one on each date that a change would have lost
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2284,6 +2285,13 @@ func (x *PastSchedule) GetUntil() int64 {
 		return x.Until
 	}
 	return 0
+}
+
+func (x *PastSchedule) GetDue() []int64 {
+	if x != nil {
+		return x.Due
+	}
+	return nil
 }
 
 // Cancellation is a request to cancel more runs of a job than one step handles. It stays until all are cancelled.
@@ -5352,11 +5360,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bdecision\x18\x02 \x01(\tR\bdecision\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\tR\x05limit\x12$\n" +
 	"\rlimit_message\x18\x04 \x01(\tR\rlimit_message\x12\x18\n" +
-	"\aproblem\x18\x05 \x01(\tR\aproblem\"L\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\"^\n" +
 	"\fPastSchedule\x12\x12\n" +
 	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +
-	"\x05until\x18\x03 \x01(\x03R\x05until\"\xbe\x01\n" +
+	"\x05until\x18\x03 \x01(\x03R\x05until\x12\x10\n" +
+	"\x03due\x18\x04 \x03(\x03R\x03due\"\xbe\x01\n" +
 	"\fCancellation\x124\n" +
 	"\x05scope\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.CancelScopeR\x05scope\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +

@@ -5,30 +5,26 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Loss is an interval that spans a change of schedule, with the dates that no run gets because of that: those between
-// its own date and that of the next interval on which the old or the new schedule is due.
+// its own date and that of the next interval on which the new schedule is due.
 type Loss struct {
 	Since, Through int64
 	Dates          []time.Time // in order, each as midnight UTC
 
 	timeline *Timeline
-	filler   era            // gives each of the dates an instant
-	spans    []*record.Span // the intervals of each date after a split
+	due      []int64 // an instant on each of the dates
 }
 
 const (
-	midnights = "0 0 * * *"
-	// maxNamedRanges is how many ranges of dates a warning names.
+	// MaxFilledDates is how many lost dates a change of schedule gives a run: the latest ones.
+	MaxFilledDates = 100
+	// maxNamedRanges is how many ranges of dates a message names.
 	maxNamedRanges = 20
 )
-
-// utcMidnights is midnights, parsed.
-var utcMidnights, _ = cron.Parse(midnights, "")
 
 // Losses returns the losses whose intervals overlap the time from one second up to another, in order.
 func (t *Timeline) Losses(from, to int64) (losses []*Loss) {
@@ -54,21 +50,21 @@ func (t *Timeline) Losses(from, to int64) (losses []*Loss) {
 
 // lossOf returns the loss of an interval, nil if it loses no date.
 func (t *Timeline) lossOf(since, through int64) *Loss {
-	before, after := t.eras[t.eraAt(since)], t.eras[t.eraAt(through)]
 	l := &Loss{Since: since, Through: through, timeline: t}
-	first, end := dateOf(since, t.Zone(since)).AddDate(0, 0, 1), dateOf(through, t.Zone(through))
-	l.Dates = slices.Concat(before.dueDates(first, end), after.dueDates(first, end))
-	slices.SortFunc(l.Dates, time.Time.Compare)
-	l.Dates = slices.CompactFunc(l.Dates, time.Time.Equal)
+	schedule, zone := t.eras[t.eraAt(through)].schedule, t.Zone(through)
+	for date, end := dateOf(since, t.Zone(since)), dateOf(through, zone); ; {
+		next := schedule.Next(time.Unix(startOf(date.AddDate(0, 0, 1), zone)-1, 0))
+		date = dateOf(next.Unix(), zone)
+		if next.IsZero() || !date.Before(end) {
+			break
+		}
+		// In a zone further east, the due time may precede the interval, and even the whole date may.
+		if at := max(next.Unix(), since+1); dateOf(at, zone).Equal(date) {
+			l.Dates, l.due = append(l.Dates, date), append(l.due, at)
+		}
+	}
 	if len(l.Dates) == 0 {
 		return nil
-	}
-	for _, filler := range []era{after, before, after.atMidnights(), before.atMidnights()} {
-		zone := filler.schedule.Location()
-		filler.after, filler.until = max(startOf(first, zone)-1, since), min(startOf(end, zone), through)-1
-		if spans := filler.spansOf(l.Dates, through); len(spans) > len(l.spans) {
-			l.filler, l.spans = filler, spans
-		}
 	}
 	return l
 }
@@ -87,91 +83,53 @@ func startOf(date time.Time, zone *time.Location) int64 {
 	return start.Unix()
 }
 
-// nextFrom returns the first due time of the era's schedule at or after a time, even outside the era; 0 if none.
-func (e era) nextFrom(at int64) int64 {
-	next := e.schedule.Next(time.Unix(at-1, 0))
-	if next.IsZero() {
-		return 0
-	}
-	return next.Unix()
-}
-
-// dueDates returns the dates from first and before end on which the era's schedule is due.
-func (e era) dueDates(first, end time.Time) (dates []time.Time) {
-	zone := e.schedule.Location()
-	for date := first; date.Before(end); date = date.AddDate(0, 0, 1) {
-		at := e.nextFrom(startOf(date, zone))
-		if at == 0 || !dateOf(at, zone).Before(end) {
-			break
-		}
-		date = dateOf(at, zone)
-		dates = append(dates, date)
-	}
-	return dates
-}
-
-// atMidnights returns an era that is due on every date, in the same zone.
-func (e era) atMidnights() era {
-	return era{schedule: utcMidnights.In(e.schedule.Location()), cron: midnights, zone: e.zone}
-}
-
-// spansOf returns the time that the era's intervals cover for each date that has any. The last one ends at through.
-func (e era) spansOf(dates []time.Time, through int64) (spans []*record.Span) {
-	zone := e.schedule.Location()
-	for _, date := range dates {
-		start := e.nextFrom(max(startOf(date, zone), e.after+1))
-		if start == 0 || start > e.until || !dateOf(start, zone).Equal(date) {
-			continue
-		}
-		end := e.nextFrom(startOf(date.AddDate(0, 0, 1), zone))
-		if end == 0 || end > e.until {
-			end = through
-		}
-		spans = append(spans, &record.Span{Since: start, Through: end})
-	}
-	return spans
-}
-
-// Split returns a timeline in which each date of a loss has its own intervals. It records them as incomplete in c,
+// Split returns a timeline in which each date of a loss has its own interval. It records them as incomplete in c,
 // which may be nil.
 func (t *Timeline) Split(l *Loss, c *record.Coverage) *Timeline {
-	if len(l.spans) == 0 {
-		return t
-	}
 	head, tail := slices.Clone(t.eras[:t.eraAt(l.Since)+1]), slices.Clone(t.eras[t.eraAt(l.Through):])
-	head[len(head)-1].until, tail[0].after = l.Since, l.Through-1
-	middle := []era{{after: l.Since, until: l.filler.after}, l.filler, {after: l.filler.until, until: l.Through - 1}}
-	middle = slices.DeleteFunc(middle, func(e era) bool { return e.after == e.until })
+	filler := tail[0]
+	filler.after, filler.until, filler.due = l.Since, max(tail[0].after, l.due[len(l.due)-1]), l.due
+	head[len(head)-1].until, tail[0].after = filler.after, filler.until
 	if c != nil {
 		c.Since = KnownSince(c)
-		for _, span := range l.spans {
-			SetComplete(c, span.Since, span.Through, false)
-		}
+		SetComplete(c, l.due[0], l.Through, false)
 	}
-	return &Timeline{eras: slices.Concat(head, middle, tail)}
+	return &Timeline{eras: slices.Concat(head, []era{filler}, tail)}
 }
 
-// SplitCommand returns the command line that runs a workflow for the lost dates. It is "" if the zones are a day apart,
-// so that no time has such a date.
-func (l *Loss) SplitCommand(job string) string {
-	if len(l.spans) == 0 {
-		return ""
+// latestLoss returns the loss of the latest change of schedule, nil if it has none. There must be a change.
+func (t *Timeline) latestLoss() *Loss {
+	changedAt := t.eras[len(t.eras)-2].until
+	if losses := t.Losses(changedAt, changedAt+1); len(losses) > 0 {
+		return losses[0]
 	}
-	split := l.timeline.Split(l, nil)
-	return split.BackfillCommand(job, l.spans[0].Since, l.spans[len(l.spans)-1].Through) + " --split"
+	return nil
+}
+
+// Fill returns a timeline in which the latest change of schedule loses no date, up to MaxFilledDates, and the instants
+// that it has added for that. There must be a change.
+func (t *Timeline) Fill() (filled *Timeline, added []int64) {
+	l := t.latestLoss()
+	if l == nil {
+		return t, nil
+	}
+	first := max(0, len(l.due)-MaxFilledDates)
+	l.Dates, l.due = l.Dates[first:], l.due[first:]
+	return t.Split(l, nil), l.due
+}
+
+// SplitCommand returns the command line that runs a workflow for the lost dates.
+func (l *Loss) SplitCommand(job string) string {
+	return l.timeline.Split(l, nil).BackfillCommand(job, l.due[0], l.Through) + " --split"
 }
 
 // Warning names the lost dates, the run that covers their time, and the remedy.
 func (l *Loss) Warning(job string) string {
-	t := l.timeline
-	text := fmt.Sprintf("no run of %s gets the %s %s, because of a change of its schedule: %s. Tasks that rely on "+
-		"PARAM_DATE miss %s", job, english.Agree(len(l.Dates), "date", "dates"), describeDates(l.Dates),
-		t.DescribeRun(l.Since, l.Through), english.Agree(len(l.Dates), "that day", "those days"))
-	if command := l.SplitCommand(job); command != "" {
-		text += fmt.Sprintf("; once that run has ended, `%s` runs %s",
-			command, english.Agree(len(l.Dates), "it", "them"))
-	}
-	return text
+	n := len(l.Dates)
+	return fmt.Sprintf("no run of %s gets the %s %s, because of a change of its schedule: %s. Tasks that rely on "+
+		"PARAM_DATE miss %s; once that run has ended, `%s` runs %s", job, english.Agree(n, "date", "dates"),
+		describeDates(l.Dates), l.timeline.DescribeRun(l.Since, l.Through), english.Agree(n, "that day", "those days"),
+		l.SplitCommand(job), english.Agree(n, "it", "them"))
 }
 
 // describeDates lists dates, with consecutive ones as ranges.
@@ -191,22 +149,35 @@ func describeDates(dates []time.Time) string {
 	return english.List(ranges, maxNamedRanges)
 }
 
-// ChangeWarnings names the dates that a workflow loses by the latest change of its schedule. There must be one.
+// ChangeWarnings says which runs the latest change of a workflow's schedule adds or leaves out. There must be a change.
 func (t *Timeline) ChangeWarnings(job string) (warnings []string) {
-	changedAt := t.eras[len(t.eras)-2].until
-	for _, loss := range t.Losses(changedAt, changedAt+1) {
-		warnings = append(warnings, loss.Warning(job))
+	if t.RemovedAt() != 0 {
+		return []string{t.removalWarning(job)}
 	}
-	if t.RemovedAt() == 0 {
-		return warnings
+	filled, added := t.Fill()
+	if len(added) == 0 {
+		return nil
 	}
-	last := t.Before(changedAt + 1)
+	dates := make([]time.Time, len(added))
+	for i, at := range added {
+		dates[i] = dateOf(at, filled.Zone(at))
+	}
+	warnings = []string{fmt.Sprintf("the change of schedule adds %s of %s now, so that it does not leave out %s",
+		english.Plural(len(added), "run", "runs"), job, describeDates(dates))}
+	for _, rest := range filled.Losses(added[0]-1, added[0]) {
+		warnings = append(warnings, rest.Warning(job))
+	}
+	return warnings
+}
+
+func (t *Timeline) removalWarning(job string) string {
+	last := t.Before(t.RemovedAt() + 1)
 	previous := t.Before(last)
 	date := dateOf(last, t.Zone(last))
 	if date.Equal(dateOf(previous, t.Zone(previous))) {
 		date = date.AddDate(0, 0, 1)
 	}
-	return []string{fmt.Sprintf("without a schedule, no run of %s covers the time from %s on, or gets the date %s or a "+
+	return fmt.Sprintf("without a schedule, no run of %s covers the time from %s on, or gets the date %s or a "+
 		"later one; existing runs keep their intervals. To stop for a while, use `perigee pause` instead",
-		job, t.Format(last), date.Format(time.DateOnly))}
+		job, t.Format(last), date.Format(time.DateOnly))
 }

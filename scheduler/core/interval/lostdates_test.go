@@ -33,12 +33,12 @@ func TestLosses(t *testing.T) {
 		"to another zone": {past{until("0 23 * * *", "America/New_York", "2026-01-06 05:00")},
 			"0 1 * * *", "Asia/Tokyo", "2026-01-06"},
 		"to weekly": {past{until("0 2 * * *", "UTC", "2026-01-07 12:00")},
-			"0 2 * * 1", "UTC", "2026-01-08 through 2026-01-11"},
+			"0 2 * * 1", "UTC", ""},
 		"to daily": {past{until("0 2 * * 1", "UTC", "2026-01-08 12:00")},
 			"0 2 * * *", "UTC", "2026-01-06 through 2026-01-08"},
 		"to hourly": {past{until("0 2 * * 1", "UTC", "2026-01-07 12:00")}, "0 * * * *", "UTC", "2026-01-06"},
 		"to another weekday": {past{until("0 2 * * 1", "UTC", "2026-01-08 12:00")},
-			"0 2 * * 3", "UTC", "2026-01-07, 2026-01-12"},
+			"0 2 * * 3", "UTC", "2026-01-07"},
 		"removed and added": {
 			past{until("0 2 * * 1-5", "UTC", "2026-01-07 12:00"), until("", "", "2026-01-13 12:00")},
 			"0 2 * * 1-5", "UTC", "2026-01-08 through 2026-01-09, 2026-01-12 through 2026-01-13"},
@@ -61,7 +61,12 @@ func TestLosses(t *testing.T) {
 			require.Len(t, losses, 1)
 			loss := losses[0]
 			require.Equal(t, c.lost, describeDates(loss.Dates))
-			require.Equal(t, []string{loss.Warning("a/b/c")}, timeline.ChangeWarnings("a/b/c"))
+			require.Len(t, timeline.ChangeWarnings("a/b/c"), 1)
+			require.Contains(t, timeline.ChangeWarnings("a/b/c")[0], "so that it does not leave out "+c.lost)
+			filled, added := timeline.Fill()
+			require.Len(t, added, len(loss.Dates))
+			require.Equal(t, added, filled.Latest(loss.Since, loss.Through-1, len(added)+1))
+			require.Equal(t, added[len(added)-1], filled.Before(loss.Through))
 
 			coverage := &record.Coverage{Spans: []*record.Span{{Since: loss.Since, Through: loss.Through}}}
 			split, err := NewTimeline(timeline.Split(loss, coverage).PastSchedules(), current)
@@ -79,4 +84,19 @@ func TestLosses(t *testing.T) {
 			require.Equal(t, loss.Dates, slices.Compact(incomplete))
 		})
 	}
+}
+
+func TestFill_LeavesTheDatesBeyondItsLimitToASplit(t *testing.T) {
+	t.Parallel()
+	changedAt := time.Date(2026, time.January, 1+MaxFilledDates+2, 12, 0, 0, 0, time.UTC).Unix()
+	timeline, err := NewTimeline([]*record.PastSchedule{{Cron: "@yearly", Zone: "UTC", Until: changedAt}},
+		&api.Schedule{Cron: "@daily", Zone: "UTC"})
+	require.NoError(t, err)
+	filled, added := timeline.Fill()
+	require.Len(t, added, MaxFilledDates)
+	rest := filled.Losses(math.MinInt64, math.MaxInt64)
+	require.Len(t, rest, 1)
+	require.Equal(t, "2026-01-02 through 2026-01-03", describeDates(rest[0].Dates))
+	require.Contains(t, timeline.ChangeWarnings("a/b/c"), rest[0].Warning("a/b/c"))
+	require.Empty(t, filled.Split(rest[0], nil).Losses(math.MinInt64, math.MaxInt64))
 }

@@ -26,7 +26,41 @@ type Timeline struct{ eras []era }
 type era struct {
 	schedule     *cron.Schedule // nil if there was none
 	after, until int64
-	cron, zone   string // the text of schedule
+	cron, zone   string  // the text of schedule
+	due          []int64 // if set, the only instants, in order; see Timeline.Split
+}
+
+// next returns the era's first instant after a time, 0 if there is none.
+func (e era) next(after int64) int64 {
+	if e.due != nil {
+		if i, _ := slices.BinarySearch(e.due, after+1); i < len(e.due) {
+			return e.due[i]
+		}
+		return 0
+	}
+	if e.schedule == nil {
+		return 0
+	}
+	if at := e.schedule.Next(time.Unix(max(after, e.after), 0)); !at.IsZero() && at.Unix() <= e.until {
+		return at.Unix()
+	}
+	return 0
+}
+
+// latest returns the era's last instants in (after, through] in order, at most limit of them.
+func (e era) latest(after, through int64, limit int) (instants []int64) {
+	if e.due != nil {
+		first, _ := slices.BinarySearch(e.due, after+1)
+		end := sort.Search(len(e.due), func(i int) bool { return e.due[i] > through })
+		return e.due[min(max(first, end-limit), end):end]
+	}
+	if e.schedule == nil {
+		return nil
+	}
+	for _, at := range e.schedule.Latest(time.Unix(max(after, e.after), 0), time.Unix(min(through, e.until), 0), limit) {
+		instants = append(instants, at.Unix())
+	}
+	return instants
 }
 
 // minTime is before every instant.
@@ -37,7 +71,7 @@ var minTime = time.Time{}.Unix()
 func NewTimeline(past []*record.PastSchedule, current *api.Schedule, known ...*Timeline) (*Timeline, error) {
 	t, after := &Timeline{}, minTime
 	for _, p := range append(slices.Clip(past), Retire(current, math.MaxInt64)) {
-		e := era{after: after, until: p.Until, cron: p.Cron, zone: p.Zone, schedule: findSchedule(known, p)}
+		e := era{after: after, until: p.Until, cron: p.Cron, zone: p.Zone, due: p.Due, schedule: findSchedule(known, p)}
 		if p.Cron != "" && e.schedule == nil {
 			var err error
 			e.schedule, err = cron.Parse(p.Cron, p.Zone)
@@ -83,7 +117,7 @@ func IsChange(a, b *api.Schedule) bool {
 // PastSchedules returns the records of the latest replaced schedules.
 func (t *Timeline) PastSchedules() (past []*record.PastSchedule) {
 	for _, e := range t.eras[:len(t.eras)-1] {
-		past = append(past, &record.PastSchedule{Cron: e.cron, Zone: e.zone, Until: e.until})
+		past = append(past, &record.PastSchedule{Cron: e.cron, Zone: e.zone, Until: e.until, Due: e.due})
 	}
 	return past[max(0, len(past)-MaxPastSchedules):]
 }
@@ -103,11 +137,8 @@ func (t *Timeline) eraAt(at int64) int {
 // Next returns the first instant after a time, 0 if there is none.
 func (t *Timeline) Next(after int64) int64 {
 	for _, e := range t.eras[t.eraAt(after+1):] {
-		if e.schedule == nil {
-			continue
-		}
-		if at := e.schedule.Next(time.Unix(max(after, e.after), 0)); !at.IsZero() && at.Unix() <= e.until {
-			return at.Unix()
+		if at := e.next(after); at != 0 {
+			return at
 		}
 	}
 	return 0
@@ -140,12 +171,8 @@ func (t *Timeline) Latest(after, through int64, limit int) (instants []int64) {
 		if e.until <= after || len(instants) == limit {
 			break
 		}
-		if e.schedule == nil {
-			continue
-		}
-		from, to := time.Unix(max(after, e.after), 0), time.Unix(min(through, e.until), 0)
-		for _, at := range slices.Backward(e.schedule.Latest(from, to, limit-len(instants))) {
-			instants = append(instants, at.Unix())
+		for _, at := range slices.Backward(e.latest(after, through, limit-len(instants))) {
+			instants = append(instants, at)
 		}
 	}
 	slices.Reverse(instants)

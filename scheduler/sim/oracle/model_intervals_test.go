@@ -42,15 +42,42 @@ func (i interval) date() string { return i.start.Format(time.DateOnly) }
 // reschedule replaces the future due times, and also the past ones if the job never had a run or a due time.
 func (m *model) reschedule(j *job) {
 	due := j.spec.schedule.dueTimes(m.origin.Add(-horizon/2), m.origin.Add(horizon))
-	if len(j.runs) > 0 || len(j.endingWithin(j.decided, m.now)) > 0 {
-		m.reach("schedule: changes")
-		m.reachIf(j.paused, "schedule: changes in a pause")
-		past := filter(j.due, func(t time.Time) bool { return !t.After(m.now) })
-		due = append(past, filter(due, m.now.Before)...)
-	} else {
+	isDecided := len(j.endingWithin(j.decided, m.now)) == 0
+	if isDecided {
 		j.decided = m.now
 	}
-	j.due = due
+	if len(j.runs) == 0 && isDecided {
+		j.due = due
+		return
+	}
+	m.reach("schedule: changes")
+	m.reachIf(j.paused, "schedule: changes in a pause")
+	past, future := filter(j.due, func(t time.Time) bool { return !t.After(m.now) }), filter(due, m.now.Before)
+	var added []time.Time
+	if !j.isCron {
+		added = dueOnLostDates(due, last(past), future[0])
+	}
+	j.due = slices.Concat(past, added, future)
+	for _, i := range j.endingWithin(last(past), j.decided) {
+		m.reach("schedule: a lost date gets a run")
+		j.add(j.newRun(i))
+	}
+}
+
+// dueOnLostDates returns a time on each date between those of since and through on which a schedule is due.
+func dueOnLostDates(due []time.Time, since, through time.Time) (added []time.Time) {
+	date := func(t time.Time) string { return t.Format(time.DateOnly) }
+	previous := since
+	for _, t := range due {
+		at := t
+		if !t.After(since) {
+			at = since.Add(time.Second).In(t.Location())
+		}
+		if date(at) == date(t) && date(previous) < date(t) && date(t) < date(through) {
+			added, previous = append(added, at), at
+		}
+	}
+	return added
 }
 
 func (j *job) intervals(match func(interval) bool) (all []interval) {
@@ -102,7 +129,7 @@ func (m *model) catchUp(j *job) {
 	j.decided, j.postponedFor = m.now, 0
 	isLate := func(i interval) bool { return j.paused || noticed.Sub(i.end) > time.Minute }
 	late := len(filter(due, isLate))
-	if n := late - map[string]int{"skip": 0, "once": 1, "all": maxMissed}[j.spec.missed]; n > 0 {
+	if n := late - j.maxCaughtUp(); n > 0 {
 		m.reachIf(j.paused, "missed: in a pause")
 		m.reachIf(n > 1, "missed: spans intervals")
 		j.addRecord(interval{due[0].start, due[n-1].end}, missed)
@@ -112,11 +139,26 @@ func (m *model) catchUp(j *job) {
 		m.reachIf(i.start.IsDST() != i.end.IsDST(), "schedule: daylight saving")
 		if isLate(i) {
 			m.reach("missed: caught up")
+			m.reachIf(j.spec.missed == "", "missed: caught up by default")
 			j.add(j.newRun(i))
 		} else {
 			m.startScheduled(j, i)
 		}
 	}
+}
+
+// maxCaughtUp is how many late intervals still run.
+func (j *job) maxCaughtUp() int {
+	const defaultMaxMissed = 10
+	switch {
+	case j.spec.missed != "":
+		return map[string]int{"skip": 0, "once": 1, "all": maxMissed}[j.spec.missed]
+	case j.paused:
+		return 0
+	case j.isCron:
+		return 1
+	}
+	return defaultMaxMissed
 }
 
 func (m *model) startScheduled(j *job, i interval) {

@@ -127,7 +127,8 @@ func (s *scenario) randomSpec(tasks int, scheduled bool) (d spec) {
 	d.timeout = pick(s, 0, 0, 0, 433*time.Second, 18433*time.Second)
 	if scheduled {
 		d.schedule = s.randomSchedule()
-		d.overlap, d.missed = pick(s, "queue", "queue", "allow", "forbid", "replace"), pick(s, "skip", "once", "all")
+		d.overlap = pick(s, "queue", "queue", "allow", "forbid", "replace")
+		d.missed = pick(s, "", "skip", "once", "all")
 	}
 	return d
 }
@@ -206,8 +207,9 @@ func (t taskSpec) file() object {
 func (j *job) file(d spec) object {
 	file := object{"job": jobPrefix + j.name, "kind": "cron"}
 	if d.schedule != nil {
-		schedule := object{
-			"cron": d.schedule.cron(), "zone": d.schedule.zone.String(), "overlap": d.overlap, "missed": d.missed,
+		schedule := object{"cron": d.schedule.cron(), "zone": d.schedule.zone.String(), "overlap": d.overlap}
+		if d.missed != "" {
+			schedule["missed"] = d.missed
 		}
 		if d.overlap == "allow" || d.overlap == "queue" {
 			schedule["max_runs"] = maxRuns
