@@ -150,18 +150,27 @@ func (w *benchCluster) awaitSucceeded(ctx context.Context, f *engine.Follower, n
 
 // BenchmarkRuns submits runs over HTTP and waits until they are placed, launched, run and finished, across two HTTP
 // connections and a disk. Everything but the executors is real. "100-a-call" has 4 users and "1-a-call" 64; each user
-// waits for a response before the next call.
+// waits for a response before the next call. With "-in-groups", each call is a run group of its own.
 func BenchmarkRuns(b *testing.B) { measureRuns(b, begin) }
 
 func measureRuns(b *testing.B, begin func(*testing.B) *benchCluster) {
-	for _, how := range []struct{ each, users int }{{100, 4}, {1, 64}} {
-		b.Run(fmt.Sprintf("%d-a-call", how.each), func(b *testing.B) {
+	for _, how := range []struct {
+		each, users int
+		suffix      string
+	}{{100, 4, ""}, {1, 64, ""}, {100, 4, "-in-groups"}, {1, 64, "-in-groups"}} {
+		b.Run(fmt.Sprintf("%d-a-call%s", how.each, how.suffix), func(b *testing.B) {
 			w := begin(b)
 			tasks := (b.N + how.each - 1) / how.each * how.each
 			f, err := w.engine.Follow("")
 			require.NoError(b, err)
-			body := `{"runs":[{}` + strings.Repeat(",{}", how.each-1) + `]}`
-			var left atomic.Int64
+			var left, groups atomic.Int64
+			body := func() string {
+				run := "{}"
+				if how.suffix != "" {
+					run = fmt.Sprintf(`{"group":"build-%d"}`, groups.Add(1))
+				}
+				return `{"runs":[` + run + strings.Repeat(","+run, how.each-1) + `]}`
+			}
 			left.Store(int64(tasks))
 			used := cpuTime(b)
 			b.ResetTimer()
@@ -171,7 +180,7 @@ func measureRuns(b *testing.B, begin func(*testing.B) *benchCluster) {
 			for range how.users {
 				users.Go(func() {
 					for left.Add(int64(-how.each)) >= 0 && !b.Failed() {
-						w.send("POST", "/v1/jobs/etl/prod/load/runs", body)
+						w.send("POST", "/v1/jobs/etl/prod/load/runs", body())
 					}
 				})
 			}
