@@ -38,9 +38,11 @@ func (c *checks) checkDecidedThrough(before, after *record.Job) {
 	if after.DecidedThrough < before.DecidedThrough {
 		c.fail("decided_through of %s goes back from %d to %d", after.Key, before.DecidedThrough, after.DecidedThrough)
 	}
-	// It may have been paused and resumed within the entry: instants in between are skipped.
-	paused := before.Paused || after.Revision > before.Revision+1
-	if after.DecidedThrough > before.DecidedThrough && after.Deploy == before.Deploy && !paused {
+	// The instants of a pause may be those of a schedule that was replaced in it.
+	spansSchedules := slices.ContainsFunc(after.PastSchedules, func(p *record.PastSchedule) bool {
+		return p.Until > before.DecidedThrough
+	})
+	if after.DecidedThrough > before.DecidedThrough && after.Deploy == before.Deploy && !spansSchedules {
 		c.crons.advanced = append(c.crons.advanced, cronAdvance{after, before.DecidedThrough})
 	}
 }
