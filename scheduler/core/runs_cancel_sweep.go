@@ -84,7 +84,7 @@ func stopOf(c *record.Cancellation) record.RunStop {
 
 // isCancelled reports whether a person's cancel has reached a run, or is about to.
 func (r *run) isCancelled() bool {
-	return max(r.rec.Stop, stopOf(r.cancellation())) >= flow.StopCancelled
+	return flow.IsRequested(max(r.rec.Stop, stopOf(r.cancellation())))
 }
 
 // awaitsSweep reports whether later steps will cancel a run, or may move it to another deploy.

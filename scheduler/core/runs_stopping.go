@@ -20,7 +20,7 @@ func (rn *runs) stopRun(r *run, stop record.RunStop, reason string) {
 	}
 	rec := rn.editRun(r)
 	rec.Stop = stop
-	if earlier < flow.StopCancelled { // otherwise the first person's reason stays
+	if !flow.IsRequested(earlier) { // otherwise the first person's reason stays
 		rec.Reason = clip(reason, maxRunReason)
 	}
 	switch {

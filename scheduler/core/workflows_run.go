@@ -14,10 +14,10 @@ type workflowRun struct {
 	tasks   []*workflowTask    // by node index; nil for tasks not yet reached
 	sources flow.Sources
 	skips   flow.Skips
-	views   flow.TeardownViews // of the current advance
-	items   int                // of all tasks that have started
-	ended   []*run             // child runs that have ended since it last advanced
-	held    []*run             // child runs that retention drops once it has ended
+	views   flow.Views // of the current advance
+	items   int        // of all tasks that have started
+	ended   []*run     // child runs that have ended since it last advanced
+	held    []*run     // child runs that retention drops once it has ended
 
 	advances      int    // how often it has been advanced
 	woken         bool   // it is in state.wokenRuns, or in the backlog
@@ -63,7 +63,7 @@ func newWorkflowRun(l *ledger, w *run) *workflowRun {
 	cl := w.class()
 	g := cl.tasksGraph()
 	f := &workflowRun{run: w, graph: g, tasks: make([]*workflowTask, len(g.Nodes)), skips: flow.Skips{},
-		views: flow.TeardownViews{}}
+		views: flow.Views{}}
 	f.sources = flow.Sources{Parameters: w.binding().all(), Task: func(name string) (*flow.Output, flow.State) {
 		n := g.Node(name)
 		return f.output(n), f.state(n)
@@ -176,15 +176,16 @@ func (s *workflowTask) seek(from int) {
 
 // decide evaluates a waiting task against the states of its upstream tasks.
 func (f *workflowRun) decide(n *flow.Node) flow.Decision {
+	isStopping := f.stop != flow.NotStopping // then tasks are cancelled while their upstream tasks still run
 	return flow.Decide(n, func(need *flow.Node) flow.Decision {
 		switch s := f.tasks[need.Index]; {
 		case s == nil:
-			return flow.Decision{State: f.state(need)}
+			return flow.Decision{State: f.state(need), FollowsUpstream: isStopping}
 		case s.active > 0: // also if it was marked: it may write until it has stopped
 			return flow.Decision{State: flow.Running}
 		default:
 			return flow.Decision{State: s.state, Reason: s.reason, Overran: s.hasOverrun(),
-				NeedsTeardown: s.launched || flow.NeedsTeardown(s.resolved)}
+				NeedsTeardown: s.launched || flow.NeedsTeardown(s.resolved), FollowsUpstream: isStopping}
 		}
 	}, f.skips, f.views)
 }

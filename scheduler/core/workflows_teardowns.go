@@ -50,10 +50,6 @@ func (f *workflowRun) unfinished(isOfKind func(*flow.Node) bool) (names []string
 	return names
 }
 
-func (f *workflowRun) hasOnlyTeardownsLeft() bool {
-	return len(f.graph.Teardowns) > 0 && len(f.unfinished(func(n *flow.Node) bool { return !n.IsTeardown() })) == 0
-}
-
 // hasRunWithTeardowns reports whether an active run of a workflow has teardowns.
 func (j *job) hasRunWithTeardowns() bool {
 	return slices.ContainsFunc(j.runs.begun.runs, func(w *run) bool { return len(w.workflow.graph.Teardowns) > 0 })

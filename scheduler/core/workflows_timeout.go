@@ -12,13 +12,18 @@ const minHandlerTime = 10 * 60_000
 // deadline returns when an active run of a workflow times out, or after that, when its handlers do; Unix ms.
 func (fs *workflows) deadline(w *run) int64 {
 	switch limit := w.workflow.graph.Spec.Timeout.Millis(); {
-	case limit == 0 || w.rec.IsStopping() || w.workflow.hasOnlyTeardownsLeft():
+	case limit == 0 || !slices.ContainsFunc(w.workflow.graph.Nodes, w.workflow.isTimed):
 		return never
 	case w.rec.TimedOut:
 		return fs.countsFrom(w.rec.TimedOutAt) + max(limit, minHandlerTime)
 	default:
 		return fs.countsFrom(w.rec.StartedAt) + limit + w.rec.CopyPause.GetTotal()
 	}
+}
+
+// isTimed reports whether a task is unfinished, and the timeout of its run applies to it.
+func (f *workflowRun) isTimed(n *flow.Node) bool {
+	return !f.state(n).Ended() && !n.IsTeardown() && !n.IsCancelledBy(f.run.rec.Stop)
 }
 
 // setDeadline orders an active run by its deadline in the job's heap, and sets a timer for it.
@@ -76,7 +81,7 @@ func (fs *workflows) timeOut(w *run) {
 	rec := fs.editRun(w)
 	rec.TimedOut, rec.TimedOutAt, rec.Reason = true, fs.now, w.workflow.timeoutReason()
 	for s := range w.workflow.reached {
-		if s.state != flow.Running || s.node.IsTeardown() {
+		if s.state != flow.Running || !w.workflow.isTimed(s.node) {
 			continue
 		}
 		s.overrun = flow.Late
@@ -90,13 +95,17 @@ func (fs *workflows) timeOut(w *run) {
 	fs.wakeWorkflow(w)
 }
 
-// timeOutHandlers cancels a run whose handlers have used up their time, unless they may be waiting for a teardown.
+// timeOutHandlers stops the handlers that have used up their time. Those after them get as much again.
 func (fs *workflows) timeOutHandlers(w *run) {
-	f := w.workflow
-	running := f.unfinished(func(n *flow.Node) bool { return n.IsHandler() && f.state(n) == flow.Running })
-	if len(running) == 0 && len(f.unfinished((*flow.Node).IsTeardown)) > 0 {
-		fs.editRun(w).TimedOutAt = fs.now
-		return
+	f, rec := w.workflow, fs.editRun(w)
+	rec.TimedOutAt = fs.now
+	for s := range f.reached {
+		if s.state == flow.Running && s.node.IsHandler() && f.isTimed(s.node) {
+			rec.Reason = f.timeoutReason() + ", and its handlers did not end in time"
+			s.overrun = flow.StoppedAsLate
+			s.stop(rec.Reason)
+		}
 	}
-	fs.runs.cancelRun(w, f.timeoutReason()+", and its handlers did not end in time")
+	fs.recordProgress(w)
+	fs.wakeWorkflow(w)
 }

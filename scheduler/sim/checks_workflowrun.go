@@ -124,7 +124,7 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 	}
 	isReplaced := w.Stop == record.RunStop_RUN_STOP_REPLACED
 	failedBeforeReplacement := isReplaced && slices.ContainsFunc(f.spec.TaskNames(), f.hasFailedByItself)
-	cancelCounts := w.IsStopping() && !f.wasCancelledInTeardown()
+	cancelCounts := w.IsStopping() && !f.wasCancelledInCleanup()
 	isCancelled := cancelCounts || f.staysCancelled()
 	stoppedByRestore := isCancelled && w.Stop == record.RunStop_RUN_STOP_RESTORED
 	mustFail := w.TimedOut || failedBeforeReplacement || stoppedByRestore || !isCancelled && failedTask != ""

@@ -126,6 +126,13 @@ func (f *workflowRun) expectedRuns(task string) int {
 	return f.itemCount(task) - int(f.recorded(task).GetDetail().GetKept())
 }
 
+// wasCancelled reports whether the run is stopping, and a task that it does not spare has no active run.
+func (f *workflowRun) wasCancelled(task string) bool {
+	isSpared := task == teardownName || f.spec.Tasks[task].When == api.WhenEnded
+	isActive := func(r *record.Run) bool { return !r.State.Terminal() }
+	return f.rec.IsStopping() && !isSpared && !slices.ContainsFunc(f.children[task], isActive)
+}
+
 // trigger evaluates a task's trigger rule: outcomeSucceeded if it may start, outcomeSkipped if it must not, and
 // outcomeOpen if that is undecided.
 func (f *workflowRun) trigger(task string) outcome {
@@ -136,6 +143,9 @@ func (f *workflowRun) trigger(task string) outcome {
 	needs := f.needs(task)
 	for _, need := range needs {
 		outcomes[need] = f.outcome(need)
+		if outcomes[need] == outcomeOpen && f.wasCancelled(need) {
+			outcomes[need] = outcomeFailed
+		}
 		n[outcomes[need]]++
 	}
 	when := f.spec.Tasks[task].When

@@ -31,13 +31,14 @@ func (f *workflowRun) teardownTrigger() outcome {
 	return outcomeSucceeded
 }
 
-// wasCancelledInTeardown reports whether a cancel came when only the teardown was left, and so changed nothing.
-func (f *workflowRun) wasCancelledInTeardown() bool {
+// wasCancelledInCleanup reports whether a cancel came when only tasks that it spares were left, and so changed nothing.
+func (f *workflowRun) wasCancelledInCleanup() bool {
 	isCancelled := func(task string) bool {
 		recorded := f.recorded(task)
 		return recorded == nil || recorded.State == record.OutcomeState_OUTCOME_STATE_CANCELLED
 	}
-	return f.spec.Tasks[teardownName] != nil && !slices.ContainsFunc(f.spec.TaskNames(), isCancelled)
+	sparesTasks := f.spec.Tasks[teardownName] != nil || f.rec.Stop < record.RunStop_RUN_STOP_CANCELLED
+	return sparesTasks && !slices.ContainsFunc(f.spec.TaskNames(), isCancelled)
 }
 
 // staysCancelled reports whether a rerun retries only the teardown, and has cancelled tasks but no failed one.

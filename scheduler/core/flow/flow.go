@@ -59,6 +59,8 @@ type Decision struct {
 
 	Overran       bool // it had not ended by the run's timeout
 	NeedsTeardown bool // a setup may have created resources, or a teardown is outstanding
+	// FollowsUpstream is set if it may have ended before its upstream tasks, and its downstream tasks wait for those.
+	FollowsUpstream bool
 }
 
 // Skips maps each skipped task to the succeeded task that named it in its skip value.
@@ -84,7 +86,7 @@ func (s Skips) AddResolved(n *Node, resolved *record.ResolvedTask) {
 }
 
 // Decide applies the trigger rules to a waiting task: it is Running, Skipped, UpstreamFailed, or still Waiting.
-func Decide(n *Node, stateOf func(*Node) Decision, skips Skips, views TeardownViews) Decision {
+func Decide(n *Node, stateOf func(*Node) Decision, skips Skips, views Views) Decision {
 	if n.IsTeardown() {
 		return decideTeardown(n, stateOf)
 	}
@@ -154,7 +156,7 @@ func (g *Graph) Preview(resolved []*record.ResolvedTask) (run, skipped []*Node) 
 		}
 	}
 	stateOf := func(n *Node) Decision { return decisions[n.Index] }
-	views := TeardownViews{}
+	views := Views{}
 	for i, n := range g.Nodes {
 		if decisions[i].State.Ended() {
 			continue

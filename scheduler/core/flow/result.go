@@ -52,7 +52,7 @@ func (t *Tally) byStates() Result {
 
 // Result returns the result of a run whose tasks have all ended.
 func (g *Graph) Result(w *record.Run, t *Tally) Result {
-	isCancelled := w.IsStopping() && (t.Cancelled || len(g.Teardowns) == 0)
+	isCancelled := w.IsStopping() && t.Cancelled || IsRequested(w.Stop) && len(g.Teardowns) == 0
 	switch {
 	case t.Overran, isCancelled && w.TimedOut:
 		return RunTimedOut

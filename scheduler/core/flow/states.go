@@ -1,6 +1,9 @@
 package flow
 
-import "github.com/perigee-sched/perigee/scheduler/record"
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 // Why a run is stopping. A later reason takes the place of an earlier one if it is further down this list.
 const (
@@ -34,11 +37,17 @@ const (
 
 // IsCancelledBy reports whether the task is cancelled when its run stops for a reason.
 func (n *Node) IsCancelledBy(stop record.RunStop) bool {
-	if n.IsTeardown() {
+	switch {
+	case n.IsTeardown():
 		return stop == StopTeardownsToo
+	case n.Task.When == api.WhenEnded:
+		return IsRequested(stop)
 	}
 	return stop != NotStopping
 }
+
+// IsRequested reports whether a person has asked for the stop of a workflow's run.
+func IsRequested(stop record.RunStop) bool { return stop >= StopCancelled }
 
 // IsUndone reports whether a teardown has run since a resolved task ended or was marked. s may be nil.
 func IsUndone(s *record.ResolvedTask) bool {

@@ -67,21 +67,6 @@ func (g *Graph) findCovered() {
 	}
 }
 
-// TeardownViews caches how downstream tasks see each teardown, which depends on all the tasks that it covers. It is
-// valid for one pass over a run's tasks in topological order.
-type TeardownViews map[*Node]Decision
-
-// of returns the state of a task for the trigger rules of its downstream tasks.
-func (v TeardownViews) of(n *Node, stateOf func(*Node) Decision) Decision {
-	if !n.IsTeardown() {
-		return stateOf(n)
-	}
-	if _, isCached := v[n]; !isCached {
-		v[n] = seenDownstream(n, stateOf)
-	}
-	return v[n]
-}
-
 // seenDownstream returns the state of a teardown for the trigger rules of its downstream tasks. It passes on the
 // failures that it has cleaned up after, so that nothing is published from a failed run.
 func seenDownstream(n *Node, stateOf func(*Node) Decision) Decision {

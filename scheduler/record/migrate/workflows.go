@@ -69,7 +69,7 @@ func reconstruct(w *record.Run, all []*flow.Task) {
 	}
 	for _, t := range all {
 		t.Detail = &record.OutcomeDetail{}
-		decision := flow.Decide(t.Node, upstream, skips, flow.TeardownViews{})
+		decision := flow.Decide(t.Node, upstream, skips, flow.Views{})
 		items, err := t.Sources.Items(t.Task.Each)
 		switch {
 		case t.IsMarkedOrKept(), t.Settled.GetState().Terminal() && len(t.Runs) == 0:

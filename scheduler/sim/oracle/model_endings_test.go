@@ -19,13 +19,24 @@ func (t *task) stop() {
 	}
 }
 
+// cancels is the table of the tasks that a stopped run cancels.
+func (r *run) cancels(t *task) bool {
+	switch {
+	case t.isTeardown():
+		return r.skipTeardowns
+	case t.when == ended:
+		return r.cancelled && !r.replaced
+	}
+	return r.cancelled
+}
+
 func (r *run) cancel() {
+	r.cancelled = true
 	for _, t := range r.tasks {
-		if !t.isTeardown() || !r.begun || r.skipTeardowns && t.triggered {
+		if !r.begun || r.cancels(t) && (!t.isTeardown() || t.triggered) {
 			t.stop()
 		}
 	}
-	r.cancelled = true
 	if !r.begun {
 		r.state = cancelled
 	}
@@ -49,33 +60,39 @@ func (m *model) handlersDeadline(r *run) time.Time {
 }
 
 func (m *model) applyTimeout(r *run) {
-	if r.spec.timeout == 0 || r.cancelled || m.now.Before(r.deadline) {
+	if r.spec.timeout == 0 || m.now.Before(r.deadline) {
 		return
 	}
-	unfinished := filter(r.tasks, func(t *task) bool { return !hasEnded(t.state) })
-	hasReadyHandler := some(unfinished, func(t *task) bool { return t.isHandler() && t.triggered })
+	unfinished := filter(r.tasks, func(t *task) bool { return !hasEnded(t.state) && !r.cancels(t) })
 	switch {
 	case len(filter(unfinished, (*task).isTeardown)) == len(unfinished):
 		m.reachIf(len(unfinished) > 0, "timeout: only teardowns are left")
 	case !r.timedOut:
 		m.timeOut(r)
-	case some(unfinished, (*task).isTeardown) && !hasReadyHandler:
-		m.reach("timeout: the handlers wait for a teardown")
-		r.deadline = m.handlersDeadline(r)
 	default:
-		m.reach("timeout: cancels the handlers")
-		r.cancel()
+		r.deadline = m.handlersDeadline(r)
+		for _, t := range filter(unfinished, func(t *task) bool { return t.isHandler() && t.triggered }) {
+			m.reach("timeout: stops a handler")
+			if t.openAtTimeout == nil {
+				t.openAtTimeout = t.openItems()
+			}
+			t.stop()
+		}
 	}
+}
+
+func (t *task) openItems() []*item {
+	return filter(t.items, func(i *item) bool { return i.state != succeeded && i.state != failed })
 }
 
 func (m *model) timeOut(r *run) {
 	r.timedOut = true
 	r.deadline = m.handlersDeadline(r)
 	for _, t := range r.tasks {
-		if t.isTeardown() || !t.triggered || hasEnded(t.state) {
+		if t.isTeardown() || !t.triggered || hasEnded(t.state) || r.cancels(t) {
 			continue
 		}
-		t.openAtTimeout = filter(t.items, func(i *item) bool { return i.state != succeeded && i.state != failed })
+		t.openAtTimeout = t.openItems()
 		m.reachIf(t.isHandler() && t.state == running, "timeout: spares a running handler")
 		if !t.isHandler() {
 			t.stop()
@@ -84,7 +101,8 @@ func (m *model) timeOut(r *run) {
 }
 
 func (t *task) ranPastTimeout() bool {
-	return t.markedAfterTimeout || some(t.openAtTimeout, func(i *item) bool { return !i.reportedLate })
+	isLate := func(i *item) bool { return !i.reportedLate || i.startedAfterTimeout }
+	return t.markedAfterTimeout || some(t.openAtTimeout, isLate)
 }
 
 func (t *task) hasOverrun() bool { return t.cancelledByTimeout || t.ranPastTimeout() }
@@ -95,7 +113,7 @@ func (r *run) has(state string) bool {
 
 // result returns the state of a run whose tasks have all ended.
 func (r *run) result() (string, rule) {
-	cancelCounts := r.cancelled && (len(r.teardowns()) == 0 || r.has(cancelled))
+	cancelCounts := r.cancelled && (len(r.teardowns()) == 0 && !r.replaced || r.has(cancelled))
 	switch {
 	case cancelCounts && r.timedOut || some(r.tasks, (*task).hasOverrun):
 		return failed, "result: timed out"
@@ -140,7 +158,7 @@ func (r *run) outcome() outcome {
 	}
 	slices.Sort(names)
 	isCancelled := func(t *task) bool {
-		isStopping := !hasEnded(t.state) && t.count(failed) == 0 && (!t.isTeardown() || r.skipTeardowns)
+		isStopping := !hasEnded(t.state) && t.count(failed) == 0 && r.cancels(t)
 		return t.state == cancelled || isStopping
 	}
 	o := outcome{succeeded, names}

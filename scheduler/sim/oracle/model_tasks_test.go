@@ -78,9 +78,10 @@ type item struct {
 	badSkip  bool
 	values   values
 
-	valuesIfKilled  values
-	reportedLate    bool    // it had ended before it was stopped
-	earliestOutcome outcome // before the decisions of the moment at which it started
+	valuesIfKilled      values
+	reportedLate        bool // it had ended before it was stopped
+	startedAfterTimeout bool
+	earliestOutcome     outcome // before the decisions of the moment at which it started
 }
 
 func (t *task) hasSucceeded() bool { return t.state == succeeded }
@@ -114,6 +115,9 @@ func (r *run) skipper(t *task) *task {
 func (r *run) trigger(t *task) (string, rule) {
 	if t.isTeardown() {
 		return r.triggerTeardown(t)
+	}
+	if r.replaced && some(r.tasks, func(u *task) bool { return r.isDownstream(t, u) && u.isOpen() }) {
+		return waiting, ""
 	}
 	upstream := r.directUpstream(t)
 	open := filter(upstream, r.seenThrough((*task).isOpen))
@@ -261,7 +265,8 @@ func (m *model) startItem(r *run, t *task, i *item) {
 		return
 	}
 	i.state, t.state, t.input = running, running, input
-	i.earliestOutcome = r.lastOutcome
+	i.earliestOutcome, i.startedAfterTimeout = r.lastOutcome, r.timedOut
+	m.reachIf(r.replaced && t.when == ended, "overlap: replace runs an ended task")
 	m.reachIf(r.job.paused, "teardown: starts in a pause")
 	t.launched = true
 }

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -155,5 +156,44 @@ func TestRerun_IgnoresTheSkipOfAFailedTask(t *testing.T) {
 		var resp page[apiRerun]
 		s.post(true, "flow/rerun", object{"runs": []string{s.ids[r]}, "from": []string{"b"}, "plan": true}, &resp)
 		require.Equal(t, preview{Tasks: []string{"b"}}, resp.Items[0].preview)
+	})
+}
+
+// replaceRun begins a daily workflow with overlap: replace, and waits until its second run has replaced the first.
+func replaceRun(t *testing.T, tasks []taskSpec, script func(s *scenario, replaced, next *run)) {
+	t.Helper()
+	require.NoError(t, play(newCluster(), 0, map[rule]bool{}, func(s *scenario) {
+		j := newJob("flow")
+		s.jobs = []*job{j}
+		s.put(j, spec{tasks: tasks, schedule: &schedule{0, []int{0}, time.UTC}, overlap: "replace", missed: "skip"})
+		s.advanceTime(j.due[slices.IndexFunc(j.due, s.now.Before)+1].Sub(s.now) - time.Second)
+		s.slowKills, s.cluster.slowKills = true, true
+		s.hasRareEvents = false
+		s.advanceTime(2 * time.Second)
+		script(s, j.runs[0], j.runs[1])
+		s.compareAll()
+	}))
+}
+
+func TestReplace_RunsEndedTasksOnceAllUpstreamTasksHaveExited(t *testing.T) {
+	tasks := []taskSpec{
+		{name: "a"},
+		{name: "b", needs: []string{"a"}},
+		{name: "c", needs: []string{"b"}, when: ended},
+	}
+	replaceRun(t, tasks, func(s *scenario, replaced, next *run) {
+		require.Equal(t, waiting, replaced.task("c").state)
+		s.finish(replaced, "a", failed, nil)
+		s.failOver(nil)
+		require.Equal(t, []string{running, waiting}, []string{replaced.task("c").state, next.state})
+		s.finish(replaced, "c", succeeded, nil)
+		require.Equal(t, []string{cancelled, active}, []string{replaced.state, next.state})
+	})
+	replaceRun(t, tasks, func(s *scenario, replaced, next *run) {
+		replaced.replaced = false
+		replaced.cancel()
+		s.sendCancel(true, jobPrefix+"flow", s.ids[replaced], false)
+		s.finish(replaced, "a", failed, nil)
+		require.Equal(t, []string{cancelled, active}, []string{replaced.task("c").state, next.state})
 	})
 }
