@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -45,6 +46,23 @@ const (
 	WhenEnded     When = "ended"  // all have ended, with any result
 	WhenFailed    When = "failed" // one has failed; the task starts immediately
 )
+
+// AfterCleanup is what a rerun does with results that it needs, and that a later task may have deleted.
+type AfterCleanup string
+
+// What a rerun does with such results.
+const (
+	AfterCleanupKeep   AfterCleanup = "keep"   // it uses them, since they still exist
+	AfterCleanupRepeat AfterCleanup = "repeat" // it runs their tasks again
+)
+
+// Check returns an error unless the choice is one of these, or empty.
+func (c AfterCleanup) Check() error {
+	if c == "" || c == AfterCleanupKeep || c == AfterCleanupRepeat {
+		return nil
+	}
+	return fmt.Errorf("is %q: it must be keep or repeat", strict.Shorten(string(c)))
+}
 
 // Input is the value of a parameter: a literal, or a source that is resolved when the task starts.
 type Input struct {
