@@ -174,6 +174,9 @@ type Spec struct {
 
 	// Tasks of a workflow, by name.
 	Tasks map[string]*WorkflowTask `json:"tasks,omitempty" otherwise:"steps,dag,operators" restart:"yes"`
+	// What a rerun or a mark does with results that it needs, if a task with `when: ended` has run after them: `keep`
+	// them, or `repeat` their tasks. By default it is rejected until the request chooses.
+	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty" restart:"yes"`
 	// Jobs of other teams whose workflows may wait for this one, such as `growth/prod/*`. A workflow of the same team
 	// needs no entry if its deployer may view this job.
 	Dependents []string  `json:"dependents,omitempty" mask:"none" restart:"yes"`
