@@ -95,6 +95,9 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStat
 		}
 		s.Runs = page.Items
 	}
+	if s.Job.Kind == api.KindWorkflow {
+		s.Held = heldTasks(ctx, c, s.Runs)
+	}
 	return s, nil
 }
 
@@ -104,6 +107,8 @@ type jobStatus struct {
 	Tasks    []api.Task `json:"tasks"`
 	Failures []api.Task `json:"failures"`       // newest first
 	Runs     []api.Run  `json:"runs,omitempty"` // newest first
+	// Held are the started tasks of a workflow's runs that cannot proceed.
+	Held []heldTask `json:"held,omitempty"`
 	// Deploy is the deploy in progress, with its spec.
 	Deploy *api.Deploy `json:"deploy,omitempty"`
 	// Sources are the Git repositories that deploy the job.
@@ -208,6 +213,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 			}
 		}
 		printRuns(o, runs, "")
+		printHeldTasks(o, s.Held[:min(len(s.Held), maxRows)])
 	}
 	if len(s.Failures) > 0 {
 		o.println("\nlast failures:")

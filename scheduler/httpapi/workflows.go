@@ -83,11 +83,14 @@ func (s workflowHandlers) getWorkflowRun(
 	return reply(out), nil
 }
 
-// childPendingReason returns why a child run of a started task has no agent, or "" if all have one or the reason is not
+// childPendingReason returns why a child run of a started task does not run, or "" if all do or the reason is not
 // known yet.
 func (s *handlerDeps) childPendingReason(ctx context.Context, v *engine.View, t *flow.Task) string {
 	for _, r := range t.Runs {
 		task := v.Task(r.Task)
+		if task != nil && task.AwaitsCredentials() {
+			return task.Message
+		}
 		if task.GetState() != record.TaskState_TASK_STATE_PENDING {
 			continue
 		}

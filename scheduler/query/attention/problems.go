@@ -41,6 +41,9 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		all = append(all, s.marathonProblems(r.Key)...)
 	} else {
 		all = append(all, dependencyProblems(v, r, f, time.Now())...)
+		if f.Active > 0 { // the removal waits for their teardowns
+			all = append(all, s.workflowTaskProblems(v, r.Key)...)
+		}
 		all = append(all, f.teardownProblems...)
 	}
 	for i := range all {
