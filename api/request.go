@@ -142,6 +142,9 @@ type NewRun struct {
 	// others are given. With other values of parameters or env, this is a new run: it keeps no result of the earlier
 	// one, repairs no failure, and does not inherit the group.
 	RerunOf string `json:"rerun_of,omitempty"`
+	// For the rerun of a workflow: what to do with results that it needs, and that a cleanup task may have deleted. By
+	// default the workflow's own `after_cleanup` decides, and without that the rerun is rejected.
+	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty"`
 }
 
 // Scale is the number of instances that a service should have.

@@ -45,6 +45,8 @@ type RerunGroup struct {
 	// Number of the deploy that the reruns are pinned to; by default the newest, or the one that a run was pinned to.
 	Deploy    uint32        `json:"deploy,omitempty"`
 	Resources *RunResources `json:"resources,omitempty"` // resources of the reruns, in place of those of the runs
+	// For a workflow: what the reruns do with results that they need, and that a cleanup task may have deleted.
+	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty"`
 	// Also repeats the runs whose commands succeeded, but whose outputs were lost.
 	LostOutputs bool `json:"lost_outputs,omitempty"`
 	Plan        bool `json:"plan,omitempty"` // only checks which runs would be repeated, and starts none

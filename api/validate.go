@@ -136,6 +136,7 @@ func (p *problems) checkKind(s Spec) {
 		return
 	}
 	p.forbid(s.Tasks != nil, "tasks", "only a workflow has tasks")
+	p.forbid(s.AfterCleanup != "", "after_cleanup", "only a workflow as a whole has it: write it beside tasks")
 }
 
 // checkCronOrBatch rejects fields that only services have, and requires a schedule exactly for crons.

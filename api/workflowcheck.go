@@ -28,6 +28,7 @@ const (
 // workflowFields lists the fields that apply to a workflow as a whole.
 var workflowFields = []string{
 	"job", "kind", "after", "tasks", "dependents", "schedule", "parameters", "timeout", "owners", "labels",
+	"after_cleanup",
 }
 
 var valueName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,62}$`)
@@ -44,6 +45,7 @@ func (p *problems) checkWorkflow(parser *constraint.Parser, s Spec) {
 		p.checkUpstreamJob(s, strict.Index("after", i), a)
 	}
 	p.checkDependents(s)
+	p.checkEnum("after_cleanup", string(s.AfterCleanup), string(AfterCleanupKeep), string(AfterCleanupRepeat))
 	p.checkSchedule(s)
 	p.checkParameters(s)
 	p.checkDuration("timeout", s.Timeout, minDuration, 365*day)

@@ -175,6 +175,9 @@ type Rerun struct {
 	From        []string `json:"from,omitempty"`
 	Plan        bool     `json:"plan,omitempty"`         // only report which tasks would run
 	IgnoreAfter bool     `json:"ignore_after,omitempty"` // do not wait for the jobs in `after`
+	// What to do with results that the rerun needs, and that a cleanup task may have deleted. By default the workflow's
+	// own `after_cleanup` decides, and without that the request is rejected.
+	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty"`
 }
 
 // Rerunning is the plan for the rerun of one run.
@@ -187,13 +190,16 @@ type Rerunning struct {
 	// How many succeeded items are not rerun, by mapped task.
 	KeptItems map[string]int `json:"kept_items,omitempty"`
 	Interval  *RunInterval   `json:"interval,omitempty"` // time that the run covers
-	// for people: kept results that had other inputs than the new definition gives
+	// for people: what the new definition no longer does, such as a teardown that has failed
 	Warnings []string `json:"warnings,omitempty"`
 }
 
 // TaskValues are the values that a workflow task would have written for downstream tasks.
 type TaskValues struct {
 	Values map[string]string `json:"values,omitempty"` // values by name
+	// What to do with results that the mark's rerun needs, and that a cleanup task may have deleted. By default the
+	// workflow's own `after_cleanup` decides, and without that the request is rejected.
+	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty"`
 }
 
 // Pool limits how many runs of workflow tasks use a shared resource concurrently.

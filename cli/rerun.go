@@ -18,6 +18,7 @@ import (
 func rerunCommand(a *app) *cobra.Command {
 	var group string
 	var deploy uint32
+	var afterCleanup api.AfterCleanup
 	var again, lostOutputs bool
 	var f repeatFlags
 	c := &cobra.Command{
@@ -54,14 +55,15 @@ failure is repeated once, even if several people ask at the same time.`,
 			ctx, cancel := withOptionalTimeout(cmd.Context(), f.timeout)
 			defer cancel()
 			if t.isRun() {
-				run := api.NewRun{RerunOf: t.rest, Deploy: deploy, Resources: resources}
+				run := api.NewRun{RerunOf: t.rest, Deploy: deploy, Resources: resources, AfterCleanup: afterCleanup}
 				if f.plan {
 					return planRerun(ctx, a.output, c, t.job, api.StartRuns{Runs: []api.NewRun{run}, Again: again})
 				}
 				flags := runFlags{count: 1, wait: f.wait, timeout: f.timeout, again: again}
 				return startRuns(ctx, a.output, c, t.job, run, flags)
 			}
-			request := api.RerunGroup{Group: group, Deploy: deploy, Resources: resources, LostOutputs: lostOutputs}
+			request := api.RerunGroup{Group: group, Deploy: deploy, Resources: resources, LostOutputs: lostOutputs,
+				AfterCleanup: afterCleanup}
 			if f.plan {
 				return planGroupRerun(ctx, a.output, c, t.job, request)
 			}
@@ -75,6 +77,7 @@ failure is repeated once, even if several people ask at the same time.`,
 	c.Flags().BoolVar(&lostOutputs, "lost-outputs", false,
 		"with --group, also repeat the runs whose command succeeded, but whose outputs were lost")
 	addResourceFlags(c)
+	addAfterCleanupFlag(c, &afterCleanup)
 	f.add(c)
 	return c
 }

@@ -33,7 +33,11 @@ workflow's newest definition.
 
 A rerun repeats the tasks and items that did not succeed, and all tasks downstream of those
 tasks, such as a teardown. Branch decisions are kept. To repeat a task that has succeeded, name
-the task with --task: the tasks downstream of that task run again too.
+the task with --task: the tasks downstream of that task run again too. A task whose parameters
+have changed is repeated as well, and a task with a longer list runs its new items.
+
+A task with when: ended may have deleted results that the rerun needs. The command then fails and
+names that task, until --after-cleanup or the workflow's file says keep or repeat.
 
 If the run that you name was rerun before, the command continues from the latest rerun.
 
@@ -78,8 +82,18 @@ removed, the setup task runs again first. If --task names only teardowns, only t
 	c.Flags().StringVar(&f.to, "to", "", "only runs whose interval starts before this `time`")
 	c.Flags().BoolVar(&f.all, "all", false, "with --from or --since: also runs that have succeeded")
 	c.Flags().BoolVar(&f.request.IgnoreAfter, "ignore-after", false, ignoreAfterUsage)
+	addAfterCleanupFlag(c, &f.request.AfterCleanup)
 	f.add(c)
 	return c
+}
+
+// addAfterCleanupFlag adds the choice that the rerun of a workflow needs if a cleanup has run.
+func addAfterCleanupFlag(c *cobra.Command, choice *api.AfterCleanup) {
+	const name = "after-cleanup"
+	c.Flags().StringVar((*string)(choice), name, "",
+		"if a workflow's cleanup task ran after results that are needed: keep them, or repeat their tasks")
+	choices := []string{string(api.AfterCleanupKeep), string(api.AfterCleanupRepeat)}
+	_ = c.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // timeFlag is a flag with a time that cannot be parsed until the schedule's zone is known.

@@ -133,6 +133,9 @@ func rerunGroupAction() *action {
 }
 
 func (v *visit) rerunGroupFields() ([]field, error) {
+	if j, err := v.Job(v.ctx(), v.job()); err == nil && j.Kind == api.KindWorkflow {
+		return afterCleanupFields(j.Spec), nil // its runs have no outputs of their own
+	}
 	plan, err := v.RerunGroup(v.ctx(), v.job(), api.RerunGroup{Group: v.query("group"), Plan: true},
 		client.WriteOptions{})
 	if err != nil || plan.OutputsLost == 0 {
@@ -143,7 +146,8 @@ func (v *visit) rerunGroupFields() ([]field, error) {
 }
 
 func (v *visit) rerunGroup(form url.Values) (note, next string, err error) {
-	request := api.RerunGroup{Group: v.query("group"), LostOutputs: form.Get(lostOutputsField) != ""}
+	request := api.RerunGroup{Group: v.query("group"), LostOutputs: form.Get(lostOutputsField) != "",
+		AfterCleanup: afterCleanupOf(form)}
 	result, err := v.RerunGroup(v.ctx(), v.job(), request, writeOptions())
 	if err != nil {
 		return "", "", err

@@ -23,7 +23,8 @@ const maxReruns = 100
 
 // rerunRequest builds the request to rerun the runs in the query, with the options in the form.
 func (v *visit) rerunRequest(form url.Values) (api.Rerun, error) {
-	r := api.Rerun{Runs: v.r.URL.Query()["run"], IgnoreAfter: form.Get("ignore_after") != ""}
+	r := api.Rerun{Runs: v.r.URL.Query()["run"], IgnoreAfter: form.Get("ignore_after") != "",
+		AfterCleanup: afterCleanupOf(form)}
 	switch from := form.Get("from"); from {
 	case rerunAll:
 		j, err := v.Job(v.ctx(), v.job())
@@ -59,7 +60,7 @@ func rerunAction() *action {
 	return &action{name: "again", operation: "rerun", label: "Run again",
 		explain: "Starts new runs for the same intervals, with the newest definition. " +
 			"Succeeded tasks and items are kept, unless you choose their task, an upstream task runs again, " +
-			"or a teardown has undone a task that is needed.",
+			"their parameters have changed, or a teardown has undone a task that is needed.",
 		fields: func(v *visit) ([]field, error) {
 			runs := v.r.URL.Query()["run"]
 			if n := len(runs); n == 0 || n > maxReruns {
@@ -80,7 +81,7 @@ func rerunAction() *action {
 			}
 			options := append([]string{rerunUnsuccessful, rerunAll}, j.Spec.TaskNames()...)
 			return append([]field{{Name: "from", Label: "From", Type: "select", Value: from, Options: options}},
-				ignoreAfterFields(j.Spec)...), nil
+				append(afterCleanupFields(j.Spec), ignoreAfterFields(j.Spec)...)...), nil
 		},
 		preview: func(v *visit, form url.Values) ([]string, error) {
 			r, err := v.rerunRequest(form)
@@ -166,6 +167,36 @@ func ignoreAfterFields(workflow *api.Spec) []field {
 	return []field{{Name: "ignore_after", Label: "Do not wait for upstream jobs", Type: "checkbox"}}
 }
 
+const afterCleanupField = "after_cleanup"
+
+// The options of afterCleanupField.
+const (
+	afterCleanupUnset  = "as the workflow's file says, or else ask"
+	afterCleanupRepeat = "repeat their tasks"
+	afterCleanupKeep   = "keep them"
+)
+
+// afterCleanupFields returns the choice for results that a cleanup may have deleted. Any workflow may need it, since
+// the cleanup may be that of an earlier definition.
+func afterCleanupFields(workflow *api.Spec) []field {
+	if workflow == nil || workflow.Kind != api.KindWorkflow {
+		return nil
+	}
+	return []field{{Name: afterCleanupField, Label: "Results after a cleanup", Type: "select", Value: afterCleanupUnset,
+		Options: []string{afterCleanupUnset, afterCleanupRepeat, afterCleanupKeep},
+		Help:    "A teardown, or a task with when: ended, may have deleted results that later tasks need."}}
+}
+
+func afterCleanupOf(form url.Values) api.AfterCleanup {
+	switch form.Get(afterCleanupField) {
+	case afterCleanupRepeat:
+		return api.AfterCleanupRepeat
+	case afterCleanupKeep:
+		return api.AfterCleanupKeep
+	}
+	return ""
+}
+
 const skipTeardownsField = "skip_teardowns"
 
 // skipTeardownsFields returns the option of a cancel to stop teardowns too, if the page's run has any.
@@ -184,8 +215,12 @@ func markSucceededAction() *action {
 	return &action{name: "succeed", operation: "succeed-task", label: "Mark as succeeded",
 		explain: "Downstream tasks start as if this one had succeeded. Other failed tasks are not retried. " +
 			"A finished run continues in a rerun; if it already has one, the mark applies to the latest.",
-		fields: func(*visit) ([]field, error) {
-			return []field{
+		fields: func(v *visit) ([]field, error) {
+			j, err := v.Job(v.ctx(), v.job())
+			if err != nil {
+				return nil, err
+			}
+			return append([]field{
 				{
 					Name:  "values",
 					Label: "Values for later tasks",
@@ -194,7 +229,7 @@ func markSucceededAction() *action {
 						"each value is a JSON list with one entry per item. Leave it empty if no task takes a value " +
 						"from this one.",
 				},
-			}, nil
+			}, afterCleanupFields(j.Spec)...), nil
 		},
 		do: func(v *visit, form url.Values) (string, string, error) {
 			values, err := api.ParseValues(form.Get("values"))
@@ -202,7 +237,7 @@ func markSucceededAction() *action {
 				return "", "", err
 			}
 			w, err := v.SucceedTask(v.ctx(), v.job(), v.arg("run"), v.arg("task"),
-				api.TaskValues{Values: values}, writeOptions())
+				api.TaskValues{Values: values, AfterCleanup: afterCleanupOf(form)}, writeOptions())
 			if err != nil {
 				return "", "", err
 			}

@@ -60,7 +60,7 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 	require.Equal(t, "send │ sent the report for 2026-01-05\n", w.Must("logs", report+"/2026-01-05"))
 }
 
-// Without a teardown, a rerun keeps what has succeeded, and warns that the handler may have deleted it.
+// Without a teardown, the user says whether the handler has deleted what has succeeded.
 func TestWorkflowGuide_RepairsARunWithAHandler(t *testing.T) {
 	w := e2e.Begin(t)
 	sales := w.JobName("sales")
@@ -69,10 +69,11 @@ func TestWorkflowGuide_RepairsARunWithAHandler(t *testing.T) {
 	failed, run := w.FinishedRun(sales), sales+"/2026-01-05"
 
 	w.DeployText(regexp.MustCompile(`.*= apac.*\n`).ReplaceAllString(e2e.SalesWithHandler(t), ""))
-	rerun := w.CLI("workflow", "rerun", run, "--wait")
-	require.Zero(t, rerun.Code, rerun.Stderr)
-	require.Regexp(t, `transform publish drop +create extract, 2 items of transform +-\n`, rerun.Stdout)
-	require.Contains(t, rerun.Stderr, "perigee workflow rerun "+sales+"/"+failed.ID+" --task create --task extract")
+	refused := w.CLI("workflow", "rerun", run, "--wait")
+	require.NotZero(t, refused.Code)
+	require.Contains(t, refused.Stderr, "drop ran afterwards")
+	require.Regexp(t, `transform publish drop +create extract, 2 items of transform +-\n`,
+		w.Must("workflow", "rerun", run, "--after-cleanup", "keep", "--wait"))
 	require.Empty(t, w.Must("logs", run+"/transform[emea]"), "a kept item has its log in the earlier run")
 
 	require.Regexp(t, `create extract transform publish drop +- +-\n`,

@@ -37,6 +37,8 @@ const (
 	outcomeOverhead  = 11
 	detailOverhead   = 56
 	itemOverhead     = 10
+	// inputsSize is the encoded size of the digests of a resolved task's inputs.
+	inputsSize = 21
 )
 
 func sizeOf(texts map[string]string) (n int) {
@@ -48,9 +50,16 @@ func sizeOf(texts map[string]string) (n int) {
 
 func resolvedSize(all []*record.ResolvedTask) (n int) {
 	for _, s := range all {
-		n += len(s.Task) + len(s.Reason) + len(s.Values) + len(s.By) + len(s.Run) + resolvedOverhead
+		n += len(s.Task) + len(s.Reason) + len(s.Values) + len(s.By) + len(s.Run) + len(s.FollowedBy)
+		n += resolvedOverhead
 		if s.Kept != nil {
 			n += proto.Size(s.Kept) + itemOverhead
+		}
+		if s.Inputs != nil {
+			n += inputsSize
+		}
+		for _, name := range s.Replaces {
+			n += len(name) + itemOverhead
 		}
 	}
 	return n
@@ -156,7 +165,8 @@ func fitReasons(w *run, resolved []*record.ResolvedTask) []*record.ResolvedTask 
 		if !isCopy {
 			resolved, isCopy = slices.Clone(resolved), true
 		}
-		resolved[i] = &record.ResolvedTask{Task: s.Task, State: s.State, Run: s.Run, Kept: s.Kept}
+		resolved[i] = &record.ResolvedTask{Task: s.Task, State: s.State, Run: s.Run, Kept: s.Kept, Inputs: s.Inputs,
+			FollowedBy: s.FollowedBy, Replaces: s.Replaces}
 	}
 	return resolved
 }

@@ -222,7 +222,8 @@ func (fs *workflows) checkOutput(w *run, s *workflowTask) {
 func (fs *workflows) failTask(w *run, s *workflowTask, reason string) {
 	s.resolved = fs.recordResolved(w,
 		&record.ResolvedTask{Task: s.name, State: runFailed, Reason: clip(reason, maxTaskReason),
-			Kept: s.resolved.GetKept()})
+			Kept: s.resolved.GetKept(), Inputs: s.resolved.GetInputs(), FollowedBy: s.resolved.GetFollowedBy(),
+			Replaces: s.resolved.GetReplaces()})
 	s.state, s.reason, s.started, s.input = flow.Running, flow.ReasonOf(s.resolved), s.items.Len(), nil
 	w.workflow.endIfDone(s)
 }

@@ -185,7 +185,8 @@ func (f *workflowRun) decide(n *flow.Node) flow.Decision {
 			return flow.Decision{State: flow.Running}
 		default:
 			return flow.Decision{State: s.state, Reason: s.reason, Overran: s.hasOverrun(),
-				NeedsTeardown: s.launched || flow.NeedsTeardown(s.resolved), FollowsUpstream: isStopping}
+				NeedsTeardown:   s.launched || flow.NeedsTeardown(s.resolved),
+				FollowsUpstream: isStopping || s.resolved.GetCleanup() == flow.AfterRepeat}
 		}
 	}, f.skips, f.views)
 }

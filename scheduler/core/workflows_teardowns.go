@@ -129,7 +129,7 @@ func (fs *workflows) handleTeardownEnd(w *run, s *workflowTask) {
 	}
 	firstRun := firstRunOf(w.rec)
 	fs.dropFailedTeardowns(w.job, func(t *record.FailedTeardown) bool {
-		return t.FirstRun == firstRun && t.Task == s.name
+		return t.FirstRun == firstRun && (t.Task == s.name || slices.Contains(s.resolved.GetReplaces(), t.Task))
 	})
 	reason := w.workflow.teardownProblem(s)
 	if reason == "" {

@@ -44,7 +44,8 @@ func (s runHandlers) startRuns(
 	for i, r := range start.Runs {
 		op.Runs[i] = coreRunOf(r)
 		if r.RerunOf != "" {
-			warnings, err := reader.prepare(ctx, fmt.Sprintf("body.runs[%d].rerun_of", i), &op.Runs[i], &budget)
+			location := fmt.Sprintf("body.runs[%d].rerun_of", i)
+			warnings, err := reader.prepare(ctx, location, &op.Runs[i], r.AfterCleanup, &budget)
 			if err != nil {
 				return nil, err
 			}
@@ -173,6 +174,9 @@ func checkRuns(runs []api.NewRun) error {
 		}
 		if n := r.Retries; n != nil && (*n < 0 || *n > 1000) {
 			return invalidInput(location+"retries", *n, "is %d: it must be from 0 to 1000", *n)
+		}
+		if err := checkAfterCleanup(location+"after_cleanup", r.AfterCleanup); err != nil {
+			return err
 		}
 		if err := checkPlainText(location+"group", r.Group); err != nil {
 			return err

@@ -19,6 +19,9 @@ func (s runHandlers) rerunGroup(
 	if body.Group == "" {
 		return nil, invalidInput("body.group", nil, "is missing: name the group whose failures to repeat")
 	}
+	if err := checkAfterCleanup("body.after_cleanup", body.AfterCleanup); err != nil {
+		return nil, err
+	}
 	reader := s.newRerunReader(*in)
 	group, err := reader.group(ctx, body.Group)
 	if err != nil {
@@ -77,7 +80,7 @@ func (c *rerunReader) planGroupRerun(
 			batches, budget = append(batches, core.StartRuns{}), rerun.Budget{}
 		}
 		run := coreRunOf(api.NewRun{RerunOf: u.Id, Deploy: request.Deploy, Resources: request.Resources})
-		warnings, err := c.inherit(ctx, "run "+u.Id, &run, earlier, &budget)
+		warnings, err := c.inherit(ctx, "run "+u.Id, &run, earlier, request.AfterCleanup, &budget)
 		if err != nil {
 			return nil, err
 		}

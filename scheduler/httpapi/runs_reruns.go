@@ -46,7 +46,7 @@ func (c *rerunReader) findRun(ctx context.Context, id string) (*record.Run, erro
 // prepare loads the earlier run of a requested rerun, and fills in the inherited fields. With other inputs, the result
 // is a new run. location is the request field that names the earlier run.
 func (c *rerunReader) prepare(
-	ctx context.Context, location string, run *core.NewRun, budget *rerun.Budget,
+	ctx context.Context, location string, run *core.NewRun, afterCleanup api.AfterCleanup, budget *rerun.Budget,
 ) (warnings []string, err error) {
 	id := run.RerunOf
 	earlier, err := c.findRun(ctx, id)
@@ -58,7 +58,7 @@ func (c *rerunReader) prepare(
 	}
 	changed := rerun.ChangedInput(run, earlier, c.declaredParameters())
 	if changed == "" {
-		if warnings, err = c.inherit(ctx, location, run, earlier, budget); err != nil {
+		if warnings, err = c.inherit(ctx, location, run, earlier, afterCleanup, budget); err != nil {
 			return nil, err
 		}
 		return warnings, c.followPastReruns(ctx, run)
@@ -78,7 +78,8 @@ func (c *rerunReader) prepare(
 
 // inherit fills in what a rerun inherits from the earlier run.
 func (c *rerunReader) inherit(
-	ctx context.Context, location string, run *core.NewRun, earlier *record.Run, budget *rerun.Budget,
+	ctx context.Context, location string, run *core.NewRun, earlier *record.Run, afterCleanup api.AfterCleanup,
+	budget *rerun.Budget,
 ) (warnings []string, err error) {
 	id, tasks := run.RerunOf, 0
 	if c.isWorkflow {
@@ -94,7 +95,7 @@ func (c *rerunReader) inherit(
 		if err != nil {
 			return nil, err
 		}
-		request.RejectChangedInputs = true
+		request.Parameters, request.AfterCleanup = run.Parameters, afterCleanup
 		continued, preview, err := request.Plan()
 		if err != nil {
 			return nil, rerunProblem(location, id, earlier, err)

@@ -56,6 +56,9 @@ func (s workflowHandlers) rerun(
 	if n := len(b.Runs); n == 0 || n > api.MaxRunsPerCall {
 		return nil, invalidInput("body.runs", n, "has %d runs: name 1 to %d", n, api.MaxRunsPerCall)
 	}
+	if err := checkAfterCleanup("body.after_cleanup", b.AfterCleanup); err != nil {
+		return nil, err
+	}
 	op, all := core.StartRuns{Job: in.key()}, make([]api.Rerunning, len(b.Runs))
 	reader, seen := s.newChainReader(s.Scheduler.View(), in.key()), map[string]bool{}
 	if err := s.checkWorkflow(reader.v, *in); err != nil {
@@ -66,7 +69,7 @@ func (s workflowHandlers) rerun(
 	var budget rerun.Budget
 	for i, id := range b.Runs {
 		location := fmt.Sprintf("body.runs[%d]", i)
-		run, preview, err := planRerun(ctx, reader, location, id, b.From)
+		run, preview, err := planRerun(ctx, reader, location, id, b)
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +98,7 @@ func (s workflowHandlers) rerun(
 
 // planRerun returns the rerun of a workflow run, and a preview of it. location is the request field that names the run.
 func planRerun(
-	ctx context.Context, reader *chainReader, location, id string, from []string,
+	ctx context.Context, reader *chainReader, location, id string, b *api.Rerun,
 ) (run core.NewRun, preview api.Rerunning, err error) {
 	w, err := reader.latest(ctx, id)
 	if err != nil {
@@ -105,12 +108,12 @@ func planRerun(
 	if err != nil {
 		return run, preview, err
 	}
-	for _, name := range from {
+	for _, name := range b.From {
 		if _, err := findTask("body.from", request.Graph, name); err != nil {
 			return run, preview, err
 		}
 	}
-	request.From = from
+	request.From, request.AfterCleanup = b.From, b.AfterCleanup
 	if run, preview, err = request.Plan(); err != nil {
 		return run, preview, rerunProblem(location, id, w, err)
 	}
@@ -130,6 +133,9 @@ func (s workflowHandlers) succeed(
 ) (*opResponse[api.Written], error) {
 	if n := len(flow.Values(b.Values).Text()); n > api.MaxValues {
 		return nil, invalidInput("body.values", n, "are %d bytes as JSON: at most %d are allowed", n, api.MaxValues)
+	}
+	if err := checkAfterCleanup("body.after_cleanup", b.AfterCleanup); err != nil {
+		return nil, err
 	}
 	switch run, err := s.strandedTeardown(ctx, in); {
 	case err != nil:
@@ -152,7 +158,7 @@ func (s workflowHandlers) succeed(
 		if tried != nil && tried.Id == w.Id && tried.State.Terminal() == w.State.Terminal() {
 			return nil, failure
 		}
-		out, err := s.mark(ctx, reader, w, in, b.Values)
+		out, err := s.mark(ctx, reader, w, in, b)
 		if err == nil {
 			return out, nil
 		}
@@ -189,8 +195,9 @@ func (s workflowHandlers) strandedTeardown(ctx context.Context, in *succeedInput
 // mark makes one attempt to mark a task as succeeded: in place if w is still running, and otherwise by starting a
 // rerun.
 func (s workflowHandlers) mark(
-	ctx context.Context, reader *chainReader, w *record.Run, in *succeedInput, values flow.Values,
+	ctx context.Context, reader *chainReader, w *record.Run, in *succeedInput, b *api.TaskValues,
 ) (*opResponse[api.Written], error) {
+	values := flow.Values(b.Values)
 	if !w.State.Terminal() || isRetry(ctx, reader.v) {
 		return s.executeJobWrite(ctx, core.MarkTask{Job: w.Job, Run: w.Id, Task: in.Task, Values: values})
 	}
@@ -211,6 +218,7 @@ func (s workflowHandlers) mark(
 	if err != nil {
 		return nil, invalidInput("body.values", nil, "%v", err)
 	}
+	request.AfterCleanup = b.AfterCleanup
 	run, preview, err := request.Plan()
 	if err != nil {
 		return nil, rerunProblem("path.run", in.Run, w, err)

@@ -73,19 +73,3 @@ func testTaskItems_ArePaged(t *testing.T) {
 	}
 	require.Equal(t, []string{"x failed", "y failed", "z failed"}, names)
 }
-
-func TestRerunOf_DoesNotKeepStaleResultsSilently(t *testing.T) {
-	bubble.Run(t, testRerunOf_DoesNotKeepStaleResultsSilently)
-}
-func testRerunOf_DoesNotKeepStaleResultsSilently(t *testing.T) {
-	const spec = `{"kind":"workflow","tasks":{"a":{%[1]s"./a","parameters":{"currency":%[2]q}},"z":{%[1]s"./broken","needs":["a"]}}}`
-	w := begin(t)
-	w.put(joinJob, fmt.Sprintf(spec, taskFields, "usd"))
-	started, err := w.StartRuns(ctx, joinJob, make([]api.NewRun, 1), client.WriteOptions{})
-	require.NoError(t, err)
-	w.end(w.awaitRunning(joinJob+"--a", 1)[0].ID, 0)
-	require.True(t, w.engine.View().Run(joinJob, started.Runs[0]).State.Terminal(), "the run fails")
-	w.put(joinJob, fmt.Sprintf(spec, taskFields, "eur"))
-	_, err = w.StartRuns(ctx, joinJob, []api.NewRun{{RerunOf: started.Runs[0]}}, client.WriteOptions{})
-	require.ErrorContains(t, err, "needs `perigee workflow rerun`, since results of a are kept")
-}

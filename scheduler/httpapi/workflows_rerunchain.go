@@ -128,11 +128,34 @@ func (c *chainReader) loadRerun(ctx context.Context, w *record.Run, deploy uint3
 			c.job, deploy).withKind("not-found")
 	}
 	tasks, err := c.tasks(ctx, w)
-	request := rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph}
+	request := rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph, DefaultsOf: c.defaultsOf}
 	if newest := c.newest[c.subjectOf(w)]; newest.isAfter(runOrder{w.CreatedAt, w.Id}) {
 		request.SupersededBy = newest.id
 	}
 	return request, err
+}
+
+// defaultsOf returns the default parameters of a deploy of a batch job, or of its newest if that one is not kept.
+func (c *chainReader) defaultsOf(job string, deploy uint32) map[string]string {
+	p := c.specs.Get(cmp.Or(c.v.Deploy(job, deploy), c.v.Deploy(job, c.v.Job(job).GetDeploy())))
+	if p == nil {
+		return nil
+	}
+	defaults := map[string]string{}
+	for name, parameter := range p.Spec.Parameters {
+		if parameter.Default != nil {
+			defaults[name] = *parameter.Default
+		}
+	}
+	return defaults
+}
+
+// checkAfterCleanup checks the choice at a location in a request.
+func checkAfterCleanup(location string, choice api.AfterCleanup) error {
+	if err := choice.Check(); err != nil {
+		return invalidInput(location, choice, "%v", err)
+	}
+	return nil
 }
 
 // rerunProblem reports why the run that a request names at a location cannot be continued. latest is its last rerun.

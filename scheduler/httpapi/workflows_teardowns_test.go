@@ -60,6 +60,41 @@ func TestTeardown_NeedsAttentionUntilItIsRepaired(t *testing.T) {
 	})
 }
 
+func TestTeardown_ThatIsRenamedByItsRepairStillRuns(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginWithTeardown(t)
+		run := w.runWithTeardown(1)
+		w.put(replicaJob, `{"kind": "workflow", "tasks": {"create": {`+work+`},
+			"remove": {"undoes": ["create"], `+work+`}}}`)
+		_, _, stderr := w.runCLI("", "workflow", "rerun", replicaJob+"/"+run)
+		require.Empty(t, stderr)
+		w.endReplicaTask("remove", 0)
+		require.Empty(t, w.attention(replicaJob))
+	})
+}
+
+func TestTeardown_SaysThatItWaitsForASecret(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const reason = api.CredentialWaitPrefix + "secrets: data/database was removed"
+		w := beginWithTeardown(t)
+		run := w.startReplicaRun()
+		create := w.awaitRunning(replicaJob+"--create", 1)[0].ID
+		w.mesos.setStuck(true)
+		w.end(create, 0)
+		drop := read[api.Page[api.Task]](w, "/v1/tasks?job="+replicaJob+"--drop").Items[0].ID
+		update := w.mesos.update(drop, core.MesosStarting, nil)
+		update.UUID, update.Message = []byte("waits"), reason
+		w.deliver(update)
+		require.Regexp(t, `drop +running .*`+reason, w.mustCLI("", "workflow", "show", replicaJob+"/"+run))
+		require.Contains(t, w.mustCLI("", "status", replicaJob), "drop of run "+run+": "+reason)
+
+		_, err := w.RemoveJob(ctx, replicaJob, client.WriteOptions{})
+		require.NoError(t, err)
+		bubble.Advance(time.Minute)
+		require.Contains(t, w.attention(replicaJob)[0].Message, reason, "the removal waits for it")
+	})
+}
+
 func TestTeardown_ThatFailsDuringARemovalHoldsIt(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := beginWithTeardown(t)
@@ -146,26 +181,6 @@ func TestTeardown_IsNamedByAPause(t *testing.T) {
 		w.startReplicaRun()
 		_, _, stderr := w.runCLI("", "pause", replicaJob)
 		require.Contains(t, stderr, "the pause also holds the teardown drop")
-	})
-}
-
-func TestRerun_WarnsOfAHandlerInAnyEarlierRun(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		w := begin(t)
-		w.put(replicaJob, `{"kind": "workflow", "tasks": {"create": {`+work+`},
-			"export": {"needs": ["create"], `+work+`}, "clean": {"needs": ["export"], "when": "ended", `+work+`}}}`)
-		run := replicaJob + "/" + w.startReplicaRun()
-		w.endReplicaTask("create", 0)
-		w.endReplicaTask("export", 1)
-		w.endReplicaTask("clean", 0)
-		_, _, stderr := w.runCLI("", "workflow", "rerun", run)
-		require.Contains(t, stderr, "clean ran after create")
-
-		export := w.awaitRunning(replicaJob+"--export", 1)[0]
-		w.mustCLI("", "cancel", replicaJob+"/"+w.engine.View().Run(export.Job, export.Run).Parent.Run)
-		w.deliver(w.mesos.update(export.ID, core.MesosKilled, nil))
-		_, _, stderr = w.runCLI("", "workflow", "rerun", run)
-		require.Contains(t, stderr, "in an earlier run, a handler ran after create")
 	})
 }
 

@@ -304,7 +304,7 @@ func (Overrun) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_run_proto_rawDescGZIP(), []int{4}
 }
 
-// Cleanup is where a resolved task stands with the teardowns of its chain of runs.
+// Cleanup is where a resolved task stands with the cleanups of its chain of runs.
 type Cleanup int32
 
 const (
@@ -312,6 +312,7 @@ const (
 	Cleanup_CLEANUP_UNDONE       Cleanup = 1 // a teardown has run since the task ended or was marked
 	Cleanup_CLEANUP_UNDONE_SETUP Cleanup = 2 // likewise, and the task was a setup then, whatever is deployed later
 	Cleanup_CLEANUP_OUTSTANDING  Cleanup = 3 // a teardown that must run, even if none of its setups does
+	Cleanup_CLEANUP_AFTER_REPEAT Cleanup = 4 // a mark that counts once its upstream tasks, whose results were gone, have run again
 )
 
 // Enum value maps for Cleanup.
@@ -321,12 +322,14 @@ var (
 		1: "CLEANUP_UNDONE",
 		2: "CLEANUP_UNDONE_SETUP",
 		3: "CLEANUP_OUTSTANDING",
+		4: "CLEANUP_AFTER_REPEAT",
 	}
 	Cleanup_value = map[string]int32{
 		"CLEANUP_NONE":         0,
 		"CLEANUP_UNDONE":       1,
 		"CLEANUP_UNDONE_SETUP": 2,
 		"CLEANUP_OUTSTANDING":  3,
+		"CLEANUP_AFTER_REPEAT": 4,
 	}
 )
 
@@ -1356,9 +1359,11 @@ type ResolvedTask struct {
 	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`            // the run in which it ended
 	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,proto3" json:"no_items,omitempty"` // a mapped task without items: each of its values is an empty list
 	Cleanup       Cleanup                `protobuf:"varint,14,opt,name=cleanup,proto3,enum=perigee.record.v1.Cleanup" json:"cleanup,omitempty"`
-	BeforeHandler bool                   `protobuf:"varint,12,opt,name=before_handler,proto3" json:"before_handler,omitempty"` // a downstream handler has run since the task or its kept items ended
-	Overran       bool                   `protobuf:"varint,13,opt,name=overran,proto3" json:"overran,omitempty"`               // in a rerun of only teardowns: it was running at the timeout of the run that this one continues
-	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                       // if the task still has to run its other items, state is unspecified
+	FollowedBy    string                 `protobuf:"bytes,15,opt,name=followed_by,proto3" json:"followed_by,omitempty"` // the last task with when: ended that has run since the task or its kept items ended
+	Inputs        *Inputs                `protobuf:"bytes,16,opt,name=inputs,proto3" json:"inputs,omitempty"`           // that the task or its kept items ran with; unset for a mark, and by releases up to 7f30900c
+	Replaces      []string               `protobuf:"bytes,17,rep,name=replaces,proto3" json:"replaces,omitempty"`       // of an outstanding teardown: the failed ones whose place a deploy has given it
+	Overran       bool                   `protobuf:"varint,13,opt,name=overran,proto3" json:"overran,omitempty"`        // in a rerun of only teardowns: it was running at the timeout of the run that this one continues
+	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                // if the task still has to run its other items, state is unspecified
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1449,11 +1454,25 @@ func (x *ResolvedTask) GetCleanup() Cleanup {
 	return Cleanup_CLEANUP_NONE
 }
 
-func (x *ResolvedTask) GetBeforeHandler() bool {
+func (x *ResolvedTask) GetFollowedBy() string {
 	if x != nil {
-		return x.BeforeHandler
+		return x.FollowedBy
 	}
-	return false
+	return ""
+}
+
+func (x *ResolvedTask) GetInputs() *Inputs {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
+}
+
+func (x *ResolvedTask) GetReplaces() []string {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
 }
 
 func (x *ResolvedTask) GetOverran() bool {
@@ -1470,6 +1489,59 @@ func (x *ResolvedTask) GetKept() *KeptItems {
 	return nil
 }
 
+// Inputs has digests of what a task was given, by which a rerun finds out whether its result is out of date.
+type Inputs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Parameters    uint64                 `protobuf:"fixed64,1,opt,name=parameters,proto3" json:"parameters,omitempty"` // 0 if its items ran with different ones
+	Items         uint64                 `protobuf:"fixed64,2,opt,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inputs) Reset() {
+	*x = Inputs{}
+	mi := &file_scheduler_record_run_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inputs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inputs) ProtoMessage() {}
+
+func (x *Inputs) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_run_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inputs.ProtoReflect.Descriptor instead.
+func (*Inputs) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Inputs) GetParameters() uint64 {
+	if x != nil {
+		return x.Parameters
+	}
+	return 0
+}
+
+func (x *Inputs) GetItems() uint64 {
+	if x != nil {
+		return x.Items
+	}
+	return 0
+}
+
 // KeptItems are the items of a mapped task that succeeded in earlier runs.
 type KeptItems struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1482,7 +1554,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_run_proto_msgTypes[9]
+	mi := &file_scheduler_record_run_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1566,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_run_proto_msgTypes[9]
+	mi := &file_scheduler_record_run_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1579,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_run_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -1545,7 +1617,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_run_proto_msgTypes[10]
+	mi := &file_scheduler_record_run_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1629,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_run_proto_msgTypes[10]
+	mi := &file_scheduler_record_run_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1642,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_run_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_run_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Estimate) GetJob() string {
@@ -1727,7 +1799,7 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\vis_teardown\x18\b \x01(\bR\vis_teardown\x12\x18\n" +
 	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\"\n" +
 	"\ffailed_tasks\x18\n" +
-	" \x03(\tR\ffailed_tasks\"\xff\x02\n" +
+	" \x03(\tR\ffailed_tasks\"\xbc\x03\n" +
 	"\fResolvedTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
@@ -1736,12 +1808,17 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
 	"\x03run\x18\x06 \x01(\tR\x03run\x12\x1a\n" +
 	"\bno_items\x18\a \x01(\bR\bno_items\x124\n" +
-	"\acleanup\x18\x0e \x01(\x0e2\x1a.perigee.record.v1.CleanupR\acleanup\x12&\n" +
-	"\x0ebefore_handler\x18\f \x01(\bR\x0ebefore_handler\x12\x18\n" +
+	"\acleanup\x18\x0e \x01(\x0e2\x1a.perigee.record.v1.CleanupR\acleanup\x12 \n" +
+	"\vfollowed_by\x18\x0f \x01(\tR\vfollowed_by\x121\n" +
+	"\x06inputs\x18\x10 \x01(\v2\x19.perigee.record.v1.InputsR\x06inputs\x12\x1a\n" +
+	"\breplaces\x18\x11 \x03(\tR\breplaces\x12\x18\n" +
 	"\aoverran\x18\r \x01(\bR\aoverran\x120\n" +
-	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04keptJ\x04\b\t\x10\n" +
-	"J\x04\b\n" +
-	"\x10\vJ\x04\b\v\x10\f\"Q\n" +
+	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04keptJ\x04\b\t\x10\r\">\n" +
+	"\x06Inputs\x12\x1e\n" +
+	"\n" +
+	"parameters\x18\x01 \x01(\x06R\n" +
+	"parameters\x12\x14\n" +
+	"\x05items\x18\x02 \x01(\x06R\x05items\"Q\n" +
 	"\tKeptItems\x12\x18\n" +
 	"\adigests\x18\x01 \x03(\x06R\adigests\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\fR\x06values\x12\x12\n" +
@@ -1781,12 +1858,13 @@ const file_scheduler_record_run_proto_rawDesc = "" +
 	"\aOverrun\x12\x10\n" +
 	"\fOVERRUN_NONE\x10\x00\x12\x10\n" +
 	"\fOVERRUN_LATE\x10\x01\x12\x13\n" +
-	"\x0fOVERRUN_STOPPED\x10\x02*b\n" +
+	"\x0fOVERRUN_STOPPED\x10\x02*|\n" +
 	"\aCleanup\x12\x10\n" +
 	"\fCLEANUP_NONE\x10\x00\x12\x12\n" +
 	"\x0eCLEANUP_UNDONE\x10\x01\x12\x18\n" +
 	"\x14CLEANUP_UNDONE_SETUP\x10\x02\x12\x17\n" +
-	"\x13CLEANUP_OUTSTANDING\x10\x03B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x13CLEANUP_OUTSTANDING\x10\x03\x12\x18\n" +
+	"\x14CLEANUP_AFTER_REPEAT\x10\x04B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_run_proto_rawDescOnce sync.Once
@@ -1801,7 +1879,7 @@ func file_scheduler_record_run_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_run_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_scheduler_record_run_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_scheduler_record_run_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_scheduler_record_run_proto_goTypes = []any{
 	(RunState)(0),         // 0: perigee.record.v1.RunState
 	(RunStop)(0),          // 1: perigee.record.v1.RunStop
@@ -1818,16 +1896,17 @@ var file_scheduler_record_run_proto_goTypes = []any{
 	(*FailedItem)(nil),    // 12: perigee.record.v1.FailedItem
 	(*Parent)(nil),        // 13: perigee.record.v1.Parent
 	(*ResolvedTask)(nil),  // 14: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),     // 15: perigee.record.v1.KeptItems
-	(*Estimate)(nil),      // 16: perigee.record.v1.Estimate
-	nil,                   // 17: perigee.record.v1.Run.ParametersEntry
-	nil,                   // 18: perigee.record.v1.Run.EnvEntry
+	(*Inputs)(nil),        // 15: perigee.record.v1.Inputs
+	(*KeptItems)(nil),     // 16: perigee.record.v1.KeptItems
+	(*Estimate)(nil),      // 17: perigee.record.v1.Estimate
+	nil,                   // 18: perigee.record.v1.Run.ParametersEntry
+	nil,                   // 19: perigee.record.v1.Run.EnvEntry
 }
 var file_scheduler_record_run_proto_depIdxs = []int32{
 	0,  // 0: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	17, // 1: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	18, // 1: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
 	1,  // 2: perigee.record.v1.Run.stop:type_name -> perigee.record.v1.RunStop
-	18, // 3: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	19, // 3: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
 	8,  // 4: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
 	13, // 5: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
 	14, // 6: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
@@ -1841,12 +1920,13 @@ var file_scheduler_record_run_proto_depIdxs = []int32{
 	12, // 14: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
 	0,  // 15: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
 	5,  // 16: perigee.record.v1.ResolvedTask.cleanup:type_name -> perigee.record.v1.Cleanup
-	15, // 17: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	15, // 17: perigee.record.v1.ResolvedTask.inputs:type_name -> perigee.record.v1.Inputs
+	16, // 18: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_run_proto_init() }
@@ -1861,7 +1941,7 @@ func file_scheduler_record_run_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_run_proto_rawDesc), len(file_scheduler_record_run_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

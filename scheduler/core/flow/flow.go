@@ -150,6 +150,7 @@ func (g *Graph) Preview(resolved []*record.ResolvedTask) (run, skipped []*Node) 
 			continue
 		}
 		decisions[n.Index].NeedsTeardown = NeedsTeardown(s)
+		decisions[n.Index].FollowsUpstream = s.Cleanup == AfterRepeat
 		if s.State.Terminal() {
 			decisions[n.Index].State = StateOf(s.State)
 			skips.AddResolved(n, s)

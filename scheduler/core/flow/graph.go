@@ -99,6 +99,16 @@ func (n *Node) addSource(from string) {
 // IsHandler reports whether the task also runs after an upstream failure.
 func (n *Node) IsHandler() bool { return n.Task.When == api.WhenFailed || n.Task.When == api.WhenEnded }
 
+// HasTakenValues reports whether these values include all that other tasks take from the task.
+func (n *Node) HasTakenValues(values Values) bool {
+	for name := range n.used {
+		if _, ok := values[name]; !ok {
+			return false
+		}
+	}
+	return true
+}
+
 // UsedValues returns the names of the task's values that matter to other tasks.
 func (n *Node) UsedValues() []string { return append(slices.Sorted(maps.Keys(n.used)), skipValue) }
 
@@ -113,3 +123,14 @@ func (n *Node) ReadsValuesOf(source *Node) bool { return n.sources[source] != ni
 
 // IsDownstreamOf reports whether the task depends on another one, at any distance.
 func (n *Node) IsDownstreamOf(other *Node) bool { return n.upstream.Bit(other.Index) == 1 }
+
+// NodeSet is a set of the tasks of one graph. The zero value is empty.
+type NodeSet struct{ bits big.Int }
+
+// AddWithUpstream adds a task, and those that it depends on at any distance.
+func (s *NodeSet) AddWithUpstream(n *Node) {
+	s.bits.Or(&s.bits, &n.upstream).SetBit(&s.bits, n.Index, 1)
+}
+
+// Has reports whether the set contains a task.
+func (s *NodeSet) Has(n *Node) bool { return s.bits.Bit(n.Index) == 1 }

@@ -21,3 +21,24 @@ func Join(items [][]byte) Values {
 	}
 	return joined
 }
+
+// Split is the inverse of Join for a task with that many items. ok is false if a value is not such a list.
+func Split(joined Values, items int) (all [][]byte, ok bool) {
+	split := make([]Values, items)
+	for i := range split {
+		split[i] = Values{}
+	}
+	for name, value := range joined {
+		list := List(value)
+		if len(list) != items {
+			return nil, false
+		}
+		for i, element := range list {
+			split[i][name] = element
+		}
+	}
+	for _, values := range split {
+		all = append(all, values.Text())
+	}
+	return all, true
+}

@@ -27,13 +27,18 @@ const (
 	Abandoned = record.RunReach_RUN_REACH_ABANDONED
 )
 
-// Where a resolved task stands with the teardowns of its chain.
+// Where a resolved task stands with the cleanups of its chain.
 const (
 	Intact      = record.Cleanup_CLEANUP_NONE
 	Undone      = record.Cleanup_CLEANUP_UNDONE
 	UndoneSetup = record.Cleanup_CLEANUP_UNDONE_SETUP
 	Outstanding = record.Cleanup_CLEANUP_OUTSTANDING
+	AfterRepeat = record.Cleanup_CLEANUP_AFTER_REPEAT
 )
+
+// UnnamedHandler is the FollowedBy of a resolved task whose record does not say which handler has run. No task can have
+// this name.
+const UnnamedHandler = "a handler"
 
 // IsCancelledBy reports whether the task is cancelled when its run stops for a reason.
 func (n *Node) IsCancelledBy(stop record.RunStop) bool {

@@ -124,8 +124,9 @@ type Sources struct {
 	// Partial returns the output of a task that has not succeeded, for teardowns. It may be nil.
 	Partial func(name string) *Output
 
-	isTeardown bool
-	lists      map[string][]string // parameters that were split into items
+	isTeardown                bool
+	lists                     map[string][]string // parameters that were split into items
+	valueDigests, listDigests map[string]uint64   // by source; see Inputs
 }
 
 // output returns the output that has the value at a source such as extract.files, or nil if its task was skipped.

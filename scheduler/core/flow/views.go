@@ -30,6 +30,7 @@ func (v Views) afterUpstream(n *Node, seen Decision, stateOf func(*Node) Decisio
 		if !upstream.State.Ended() {
 			return Decision{State: Waiting}
 		}
+		seen.Overran = seen.Overran || upstream.Overran
 		if upstream.State.IsFailure() && !seen.State.IsFailure() {
 			seen.State, seen.Reason = UpstreamFailed, rootCause(need, upstream)
 		}

@@ -51,26 +51,77 @@ func (p *planner) withUndone(s *record.ResolvedTask) *record.ResolvedTask {
 	return s
 }
 
-// isOutstanding reports whether a teardown must run in the rerun, even if none of its setups does.
-func (p *planner) isOutstanding(n *flow.Node) bool {
-	t := p.earlierTask(n)
-	if slices.Contains(p.From, n.Name) {
-		return true
-	}
+// wasLeftOutstanding reports whether a teardown of the earlier run has yet to succeed.
+func (p *planner) wasLeftOutstanding(t *flow.Task) bool {
 	if p.Earlier.StartedAt == 0 {
 		return t.Settled.GetCleanup() == flow.Outstanding
 	}
 	return t.State == flow.Failed || t.State == flow.Cancelled
 }
 
+// predecessors returns the outstanding teardowns of the setups that a deploy has given to a teardown.
+func (p *planner) predecessors(n *flow.Node) (all []*flow.Task) {
+	for _, setup := range n.Setups {
+		before := p.earlier[setup.Name]
+		if before == nil || slices.ContainsFunc(before.Teardowns, hasName(n.Name)) {
+			continue
+		}
+		for _, teardown := range before.Teardowns {
+			if t := p.earlier[teardown.Name]; p.wasLeftOutstanding(t) && !slices.Contains(all, t) {
+				all = append(all, t)
+			}
+		}
+	}
+	return all
+}
+
+func hasName(name string) func(*flow.Node) bool {
+	return func(n *flow.Node) bool { return n.Name == name }
+}
+
+// isDue reports whether a teardown has work left from the earlier run.
+func (p *planner) isDue(n *flow.Node) bool {
+	return p.wasLeftOutstanding(p.earlierTask(n)) || len(p.predecessors(n)) > 0
+}
+
+// isReplaced reports whether a teardown of the earlier run is gone, and other teardowns have taken over all its setups.
+func (p *planner) isReplaced(t *flow.Task) bool {
+	isOrphaned := func(before *flow.Node) bool {
+		isNew := func(n *flow.Node) bool { return !slices.ContainsFunc(before.Teardowns, hasName(n.Name)) }
+		setup := p.Graph.Node(before.Name)
+		return setup == nil || !slices.ContainsFunc(setup.Teardowns, isNew)
+	}
+	return !p.Graph.Node(t.Name).IsTeardown() && !slices.ContainsFunc(t.Setups, isOrphaned)
+}
+
+// removedTeardownWarnings warns of the first unsuccessful teardown whose work no task of the new definition does.
+func (p *planner) removedTeardownWarnings() []string {
+	for _, t := range p.Tasks {
+		if t.IsTeardown() && p.wasLeftOutstanding(t) && !p.Graph.Node(t.Name).IsTeardown() && !p.isReplaced(t) {
+			return []string{fmt.Sprintf("resources may remain: the teardown %s did not succeed, "+
+				"and the workflow no longer has it", t.Name)}
+		}
+	}
+	return nil
+}
+
 // outstanding returns the record of a teardown in the rerun, nil if it is only decided again.
 func (p *planner) outstanding(n *flow.Node, keepsItems bool) *record.ResolvedTask {
-	if !p.isOutstanding(n) {
+	if !p.isDue(n) && !slices.Contains(p.From, n.Name) {
 		return nil
 	}
 	s := &record.ResolvedTask{Task: n.Name, Cleanup: flow.Outstanding}
-	if t := p.earlierTask(n); keepsItems && n.Task.Each != nil && t.State != flow.Succeeded {
+	t := p.earlierTask(n)
+	if keepsItems && n.Task.Each != nil && t.State != flow.Succeeded {
 		s.Kept = p.keepItems(t)
+	}
+	if p.wasLeftOutstanding(t) {
+		s.Replaces = slices.Clone(t.Settled.GetReplaces())
+	}
+	for _, before := range p.predecessors(n) {
+		if p.isReplaced(before) {
+			s.Replaces = append(append(s.Replaces, before.Name), before.Settled.GetReplaces()...)
+		}
 	}
 	return s
 }
@@ -116,26 +167,18 @@ func (p *planner) withOverrun(s *record.ResolvedTask, t *flow.Task) *record.Reso
 	return s
 }
 
-// keptWithSetups returns the resolved tasks of a rerun that repeats each undone setup that it needs. A repeated setup
-// repeats its users, which may need further setups.
-func (p *planner) keptWithSetups() []*record.ResolvedTask {
-	needed := map[*flow.Node]bool{}
-	for {
-		kept, known := p.keptTasks(needed), len(needed)
-		if len(p.undone) == 0 {
-			return kept
-		}
-		undone := p.Graph.UndoneSetups(kept)
-		runs, _ := p.Graph.Preview(kept)
-		for _, n := range runs {
-			for _, setup := range undone.NeededBy(n) {
-				needed[setup] = true
-			}
-		}
-		if len(needed) == known {
-			return kept
+// neededSetups returns the undone setups that are kept, although a task that would run depends on their resources.
+func (p *planner) neededSetups(kept []*record.ResolvedTask, runs []*flow.Node) repetitions {
+	if len(p.undone) == 0 {
+		return nil
+	}
+	needed, undone := repetitions{}, p.Graph.UndoneSetups(kept)
+	for _, n := range runs {
+		for _, setup := range undone.NeededBy(n) {
+			needed[setup] = allItems
 		}
 	}
+	return needed
 }
 
 // checkTeardownValues returns an error if the rerun would forget which resources an outstanding teardown has to remove.
@@ -145,8 +188,7 @@ func (p *planner) checkTeardownValues(kept []*record.ResolvedTask) error {
 		stays[s.Task] = s.State.Terminal()
 	}
 	for _, n := range p.Graph.Teardowns {
-		isOnlyRequested := p.Earlier.StartedAt != 0 && !p.earlierTask(n).State.IsFailure()
-		if stays[n.Name] || !p.isOutstanding(n) || isOnlyRequested {
+		if stays[n.Name] || !p.isDue(n) {
 			continue
 		}
 		for _, source := range n.Needs {

@@ -4,13 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
+
+// maxNamedTasks is how many tasks a message names.
+const maxNamedTasks = 5
 
 // These errors are worded to follow the ID of the earlier run.
 var (
@@ -33,8 +39,12 @@ type Workflow struct {
 
 	From []string             // tasks to repeat with everything downstream, besides those that did not succeed
 	Mark *record.ResolvedTask // a task that a user marks; other failed tasks then stay failed
-	// RejectChangedInputs is for requests that have neither a preview nor a way to repeat a kept task.
-	RejectChangedInputs bool
+	// Parameters are those that the rerun is given; nil if they are the earlier run's.
+	Parameters map[string]string
+	// AfterCleanup is the request's choice for results that a cleanup may have deleted; "" if it makes none.
+	AfterCleanup api.AfterCleanup
+	// DefaultsOf returns the default parameters of a batch job that a task runs. Deploy 0 is the newest. It may be nil.
+	DefaultsOf func(job string, deploy uint32) map[string]string
 }
 
 // planner decides which tasks a rerun keeps.
@@ -43,15 +53,31 @@ type planner struct {
 	earlier map[string]*flow.Task
 	results map[string]*record.ResolvedTask // of keepTask, which joins the values of all items
 
+	inputs   map[string]*record.Inputs // of inputsOf
+	cleanups []*flow.Task              // see findCleanups
+
 	undone, undoneSetups map[string]bool
 }
 
+// repetition is how much of a task runs again, although the table of reruns would keep it.
+type repetition int
+
+const (
+	newItems repetition = iota + 1
+	allItems
+)
+
+// repetitions has the tasks that a rerun repeats because their results are out of date, or gone.
+type repetitions map[*flow.Node]repetition
+
 func newPlanner(w Workflow) *planner {
-	p := &planner{Workflow: w, earlier: map[string]*flow.Task{}, results: map[string]*record.ResolvedTask{}}
+	p := &planner{Workflow: w, earlier: map[string]*flow.Task{}, results: map[string]*record.ResolvedTask{},
+		inputs: map[string]*record.Inputs{}}
 	for _, t := range w.Tasks {
 		p.earlier[t.Name] = t
 	}
 	p.findUndone()
+	p.findCleanups()
 	return p
 }
 
@@ -60,16 +86,31 @@ func (p *planner) earlierTask(n *flow.Node) *flow.Task {
 	return cmp.Or(p.earlier[n.Name], &flow.Task{Node: n, State: flow.Skipped})
 }
 
-// resolvedTasks returns what the rerun starts with.
+// resolvedTasks returns what the rerun starts with. A repeated task repeats its downstream tasks, which may need
+// further results, so it plans again until nothing is missing.
 func (p *planner) resolvedTasks() ([]*record.ResolvedTask, error) {
 	if p.isTeardownsOnly() {
 		return p.keptForTeardowns(), nil
 	}
-	kept := p.keptWithSetups()
-	if warnings := p.staleInputWarnings(kept); p.RejectChangedInputs && len(warnings) > 0 {
-		return nil, fmt.Errorf("needs `perigee workflow rerun`, since %s", warnings[0])
+	needed := repetitions{}
+	for {
+		kept := p.keptTasks(needed)
+		runs, _ := p.Graph.Preview(kept)
+		more := p.changedTasks(kept, runs)
+		if len(more) == 0 {
+			more = p.neededSetups(kept, runs)
+		}
+		if len(more) == 0 {
+			var err error
+			if more, err = p.cleanedResults(kept); err != nil {
+				return nil, err
+			}
+		}
+		if len(more) == 0 {
+			return kept, p.checkTeardownValues(kept)
+		}
+		maps.Copy(needed, more)
 	}
-	return kept, p.checkTeardownValues(kept)
 }
 
 // Plan returns the run that continues the earlier one, and a preview of its tasks.
@@ -95,12 +136,15 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 	case earlier.State == record.RunState_RUN_STATE_SUCCEEDED && len(w.From) == 0 && w.Mark == nil:
 		return core.NewRun{}, api.Rerunning{}, errSucceeded
 	}
+	if w.Parameters == nil {
+		w.Parameters = explicitParameters(earlier)
+	}
 	p := newPlanner(w)
 	kept, err := p.resolvedTasks()
 	if err != nil {
 		return core.NewRun{}, api.Rerunning{}, err
 	}
-	p.recordHandlers(kept)
+	p.recordHistory(kept)
 	if core.KeptValuesSize(kept) > core.MaxKeptValues {
 		for i, s := range kept {
 			kept[i] = withUsedValues(w.Graph.Node(s.Task), s)
@@ -114,16 +158,16 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 				fmt.Errorf("would skip %s: repeat it from the upstream task that decides that", name)
 		}
 	}
-	return core.NewRun{Parameters: explicitParameters(earlier), Group: earlier.Group,
+	return core.NewRun{Parameters: w.Parameters, Group: earlier.Group,
 		RerunOf: earlier.Id, Replaces: earlier, Flow: core.Flow{
 			Instant: earlier.Instant, Since: earlier.Since, Zone: earlier.Zone, MaxParallel: earlier.MaxParallel,
 			SkipUpstreamWait: earlier.SkipUpstreamWait, Settled: kept,
 			FirstRun: cmp.Or(earlier.FirstRun, earlier.Id), TeardownsOnly: w.isTeardownsOnly()}}, preview, nil
 }
 
-// keptTasks returns the tasks and items that do not run again. It follows the table in docs/reference/workflow-rules.md.
-// needed are the undone setups to repeat.
-func (p *planner) keptTasks(needed map[*flow.Node]bool) (kept []*record.ResolvedTask) {
+// keptTasks returns the tasks and items that do not run again. It follows the table in
+// docs/reference/workflow-rules.md.
+func (p *planner) keptTasks(needed repetitions) (kept []*record.ResolvedTask) {
 	forced, repeated, skips := map[*flow.Node]bool{}, map[*flow.Node]bool{}, flow.Skips{}
 	for _, name := range p.From {
 		forced[p.Graph.Node(name)] = true
@@ -134,7 +178,8 @@ func (p *planner) keptTasks(needed map[*flow.Node]bool) (kept []*record.Resolved
 		var s *record.ResolvedTask
 		switch {
 		case n == marked:
-			s = p.Mark
+			s = p.keepMark(n, p.Mark, needed)
+			repeated[n] = s.Cleanup == flow.AfterRepeat && needsAny(n, repeated)
 		case n.IsTeardown():
 			s = p.outstanding(n, !needsAny(n, repeated))
 			forced[n] = forced[n] || needsAny(n, forced)
@@ -143,12 +188,18 @@ func (p *planner) keptTasks(needed map[*flow.Node]bool) (kept []*record.Resolved
 			forced[n] = false
 		case forced[n] || needsAny(n, forced):
 			forced[n], repeated[n] = true, true
-		case needed[n]:
+		case needed[n] == allItems:
 			repeated[n] = true
 		case t.Settled.GetBy() != "" && !p.undone[n.Name]:
-			s = t.Settled
+			s = p.keepMark(n, t.Settled, needed)
+			repeated[n] = s.Cleanup == flow.AfterRepeat && needsAny(n, repeated)
 		case needsAny(n, repeated):
 			repeated[n] = true
+		case needed[n] == newItems:
+			repeated[n] = true
+			if items := p.keepItems(t); items != nil {
+				s = &record.ResolvedTask{Task: n.Name, Kept: items}
+			}
 		case t.State == flow.Succeeded:
 			s = p.keepTask(t)
 		case t.State == flow.Failed && marked != nil && !slices.Contains(n.Needs, marked):
@@ -174,6 +225,38 @@ func needsAny(n *flow.Node, set map[*flow.Node]bool) bool {
 	return slices.ContainsFunc(n.Needs, func(need *flow.Node) bool {
 		return set[need] && !(n.IsTeardown() && need.Task.When == api.WhenFailed)
 	})
+}
+
+// keepMark returns the record of a mark. Its downstream tasks wait for upstream results that are made again.
+func (p *planner) keepMark(n *flow.Node, mark *record.ResolvedTask, needed repetitions) *record.ResolvedTask {
+	for other := range needed {
+		if n.IsDownstreamOf(other) {
+			mark = proto.CloneOf(mark)
+			mark.Cleanup = flow.AfterRepeat
+			break
+		}
+	}
+	return mark
+}
+
+// recordHistory adds to the kept results what later reruns need to know of them, since they read only one run.
+func (p *planner) recordHistory(kept []*record.ResolvedTask) {
+	for i, s := range kept {
+		n := p.Graph.Node(s.Task)
+		if !p.hasEarlierResults(s) || n.IsTeardown() {
+			continue
+		}
+		kept[i] = proto.CloneOf(s)
+		kept[i].FollowedBy = p.lastOf(p.cleanupsAfter(p.earlier[s.Task]))
+		if s.By == "" {
+			kept[i].Inputs = p.inputsOf(p.earlier[s.Task])
+		}
+	}
+}
+
+// hasEarlierResults reports whether a resolved task or some of its items have succeeded before this request.
+func (p *planner) hasEarlierResults(s *record.ResolvedTask) bool {
+	return s.Task != p.Mark.GetTask() && (s.State == record.RunState_RUN_STATE_SUCCEEDED || s.Kept != nil)
 }
 
 func (p *planner) keepTask(t *flow.Task) *record.ResolvedTask {
@@ -207,7 +290,10 @@ func (p *planner) keepItems(t *flow.Task) *record.KeptItems {
 	if p.undoneSetups[t.Name] {
 		return nil
 	}
-	if len(t.Runs) == 0 {
+	if t.IsMarkedOrKept() {
+		return p.splitItems(t)
+	}
+	if len(t.Runs) == 0 && t.State != flow.Succeeded {
 		return t.Settled.GetKept()
 	}
 	kept := &record.KeptItems{}
@@ -237,7 +323,7 @@ func compact(kept *record.KeptItems) *record.KeptItems {
 func withUsedValues(n *flow.Node, s *record.ResolvedTask) *record.ResolvedTask {
 	used := n.UsedValues()
 	trimmed := &record.ResolvedTask{Task: s.Task, State: s.State, By: s.By, Run: s.Run, NoItems: s.NoItems,
-		Cleanup: s.Cleanup, BeforeHandler: s.BeforeHandler,
+		Cleanup: s.Cleanup, FollowedBy: s.FollowedBy, Inputs: s.Inputs, Replaces: s.Replaces,
 		Overran: s.Overran, Values: flow.ParseValues(s.Values).Only(used).Text()}
 	if flow.CanKeep(n, s.Kept) {
 		kept := &record.KeptItems{Digests: s.Kept.Digests, Only: used}
@@ -252,10 +338,6 @@ func withUsedValues(n *flow.Node, s *record.ResolvedTask) *record.ResolvedTask {
 func (p *planner) preview(kept []*record.ResolvedTask) api.Rerunning {
 	out := api.Rerunning{Run: p.Earlier.Id, Tasks: []string{}, Warnings: p.removedTeardownWarnings()}
 	runs, skipped := p.Graph.Preview(kept)
-	if !p.isTeardownsOnly() {
-		out.Warnings = slices.Concat(p.staleInputWarnings(kept), p.handlerWarnings(kept), p.undoneWarnings(kept, runs),
-			out.Warnings)
-	}
 	for _, n := range runs {
 		out.Tasks = append(out.Tasks, n.Name)
 	}

@@ -47,7 +47,7 @@ func TestPlan_KeepsOnlyUsedValuesIfAllAreTooLarge(t *testing.T) {
 		Tasks:   graph.Progress(time.UTC, earlier, map[string][]*record.Run{"load": runs}),
 	}.Plan()
 	require.NoError(t, err)
-	require.Contains(t, preview.Warnings[0], "results of load are kept, although its parameters")
+	require.Empty(t, preview.KeptItems, "all items run with the new parameter")
 	require.JSONEq(t, `{"rows":"7"}`, string(run.Settled[0].Kept.Values[0]))
 	require.Zero(t, flow.CountKept(taking("trace").Node("load"), run.Settled[0].Kept),
 		"a definition that takes a dropped value repeats the items")

@@ -33,9 +33,10 @@ const (
 
 // The flags of a ResolvedTask.
 const (
-	resolvedUndone      flag = 9
-	resolvedOutstanding flag = 10
-	resolvedWasSetup    flag = 11
+	resolvedUndone        flag = 9
+	resolvedOutstanding   flag = 10
+	resolvedWasSetup      flag = 11
+	resolvedBeforeHandler flag = 12
 )
 
 // flags are those that are true in a record.
@@ -66,7 +67,11 @@ func upgradeFlags(r *record.Run) {
 		o.Overrun = max(o.Overrun, flagsOf(o).overrun(flow.State(o.State)))
 	}
 	for _, s := range r.Resolved {
-		s.Cleanup = max(s.Cleanup, flagsOf(s).cleanup())
+		set := flagsOf(s)
+		s.Cleanup = max(s.Cleanup, set.cleanup())
+		if set.has(resolvedBeforeHandler) && s.FollowedBy == "" {
+			s.FollowedBy = flow.UnnamedHandler
+		}
 	}
 }
 

@@ -70,6 +70,8 @@ func TestUnmarshal_TurnsFlagsOfTasksIntoStates(t *testing.T) {
 		require.Equal(t, want, stored(t, r).Resolved[0].Cleanup)
 		require.Equal(t, want, stored(t, &record.AcceptedRuns{Runs: []*record.Run{r}}).Runs[0].Resolved[0].Cleanup)
 	}
+	r := &record.Run{Resolved: []*record.ResolvedTask{withFlags(&record.ResolvedTask{}, 12)}}
+	require.Equal(t, flow.UnnamedHandler, stored(t, r).Resolved[0].FollowedBy)
 }
 
 func TestCompleteWorkflowRun_MakesTheTeardownsOfARestoredRunOutstanding(t *testing.T) {

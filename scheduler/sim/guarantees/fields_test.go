@@ -18,7 +18,7 @@ var irrelevantFields = map[string][]string{
 	"it identifies the service": {"job", "kind"},
 	"it has no effect":          {"announce.wait"},
 	"a service cannot have it": {"auto_memory", "tasks", "dependents", "schedule", "parameters", "retries", "timeout",
-		"max_running", "isolation", "resources.max", "after.job", "after.interval"},
+		"max_running", "isolation", "resources.max", "after.job", "after.interval", "after_cleanup"},
 	"core only passes it on to the executor": {"setup", "entrypoint", "args", "workdir", "init", "hostname", "dns",
 		"extra_hosts", "read_only_root", "shm_size", "ulimits", "drop_capabilities", "logs", "stop.signal",
 		"artifacts.sha256", "artifacts.signature", "artifacts.name", "artifacts.unpack", "artifacts.executable",

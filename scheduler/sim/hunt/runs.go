@@ -104,6 +104,7 @@ func (u *user) rerun() {
 		tasks := graphs[w.Deploy].Progress(time.UTC, w, children[w.Id])
 		run, _, err := rerun.Workflow{
 			Earlier: w, Tasks: tasks, Graph: graphs[w.Deploy], From: []string{tasks[len(tasks)-1].Name},
+			AfterCleanup: api.AfterCleanupKeep,
 		}.Plan()
 		if err != nil || budget.Add(run, len(tasks)) != nil {
 			break

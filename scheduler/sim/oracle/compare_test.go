@@ -343,6 +343,9 @@ func (i runningItem) parameters() values {
 		return nil
 	}
 	v := values{"mode": i.run.mode}
+	if i.task.literal != "" {
+		v["literal"] = i.task.literal
+	}
 	if i.task.takes != "" {
 		v["in"] = i.task.input
 	}

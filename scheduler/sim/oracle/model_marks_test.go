@@ -26,7 +26,7 @@ func (r *run) isReplaceable() bool {
 }
 
 // mark reports whether the request is accepted.
-func (m *model) mark(r *run, name string, v values) bool {
+func (m *model) mark(r *run, name string, v values, choice string) bool {
 	if m.resolveStranded(r, name) {
 		return true
 	}
@@ -37,7 +37,7 @@ func (m *model) mark(r *run, name string, v values) bool {
 		m.reach("mark: already succeeded")
 		return true
 	case hasEnded(r.state):
-		return m.markFinished(r, name, v)
+		return m.markFinished(r, name, v, choice)
 	case t == nil, r.hasBadSkip(t, v), r.lacksValue(name, v), !r.begun && r.rerunOf == nil:
 		return false
 	case !m.acceptsMark(r, t):
@@ -50,6 +50,7 @@ func (m *model) mark(r *run, name string, v values) bool {
 	t.markedAfterTimeout = t.ranPastTimeout()
 	t.cancelItems()
 	t.state, t.marked, t.values = succeeded, true, v
+	t.keptInputs, t.followedBy = nil, ""
 	if !r.cancelled {
 		m.reopen(r)
 	}
@@ -57,8 +58,9 @@ func (m *model) mark(r *run, name string, v values) bool {
 	return true
 }
 
-func (m *model) markFinished(old *run, name string, v values) bool {
-	r := m.continuation(old, "", &task{taskSpec: taskSpec{name: name}, state: succeeded, marked: true, values: v})
+func (m *model) markFinished(old *run, name string, v values, choice string) bool {
+	mark := &task{taskSpec: taskSpec{name: name}, state: succeeded, marked: true, values: v}
+	r := m.continuation(old, "", mark, choice)
 	if r == nil || r.task(name) == nil || old.isSuperseded() || r.hasNothingToUndo() || !r.mayStart() {
 		return false
 	}

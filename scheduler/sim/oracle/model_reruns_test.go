@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -19,34 +20,52 @@ func (m *model) latestOfChain(r *run) *run {
 type rerunPlan struct {
 	*run
 	from                 string
-	mark                 *task           // the newly marked task, if that is why the run continues
-	needed               map[string]bool // undone setups that must be repeated
+	mark                 *task             // the newly marked task, if that is why the run continues
+	needed               map[string]string // why tasks that the table would keep are repeated
 	forced, repeated     map[*task]bool
 	undone, undoneSetups map[string]bool
 	rules                []rule
 }
 
-// continuation returns the run that would continue old, or nil if it would lose the values of a teardown.
-func (m *model) continuation(old *run, from string, mark *task) *run {
-	needed := map[string]bool{}
+// continuation returns the run that would continue old, or nil if it would lose the values of a teardown, or if the
+// user has to choose. choice is the after_cleanup of the request.
+func (m *model) continuation(old *run, from string, mark *task, choice string) *run {
+	needed := map[string]string{}
+	var rules []rule
 	for {
 		p := newRerunPlan(old, from, mark, needed)
+		if changed := p.changedTasks(); len(changed) > 0 {
+			maps.Copy(needed, changed)
+			continue
+		}
 		if setup := p.neededSetup(); setup != nil {
-			needed[setup.name] = true
+			needed[setup.name] = undoneSetup
+			continue
+		}
+		cleaned, rule := p.cleanedResults(choice)
+		if rules = append(rules, rule); rule == mustChoose || rule == mustChooseForSetup {
+			m.reach(rule)
+			return nil
+		}
+		for _, t := range cleaned {
+			needed[t.name] = cleanedUp
+		}
+		if len(cleaned) > 0 {
 			continue
 		}
 		if some(p.teardowns(), p.losesValues) {
 			m.reach("rerun: rejected if it loses values")
 			return nil
 		}
-		for _, rule := range p.rules {
+		for _, rule := range append(rules, p.rules...) {
 			m.reach(rule)
 		}
+		p.recordHistory()
 		return p.run
 	}
 }
 
-func newRerunPlan(old *run, from string, mark *task, needed map[string]bool) *rerunPlan {
+func newRerunPlan(old *run, from string, mark *task, needed map[string]string) *rerunPlan {
 	r := old.job.newRun(old.interval)
 	r.rerunOf, r.mode, r.ignoreAfter, r.backfill = old, old.mode, old.ignoreAfter, old.backfill
 	r.onlyTeardowns = some(r.teardowns(), func(t *task) bool {
@@ -109,6 +128,7 @@ func (p *rerunPlan) keep(t, prev *task) {
 	if prev.hasSucceeded() && prev != p.mark {
 		t.undone = p.undone[t.name]
 		t.undoneSetup = p.undoneSetups[t.name]
+		t.followsRepeat = prev.followsRepeat && !t.undone
 	}
 	if prev.isFailure() && len(p.teardowns()) == 0 {
 		t.values = nil
@@ -132,21 +152,24 @@ func (p *rerunPlan) planTask(t, prev *task) rule {
 	case t.name == p.from || some(upstream, func(u *task) bool { return p.forced[u] }):
 		p.forced[t], p.repeated[t] = true, true
 		return "rerun: from"
-	case p.needed[t.name]:
+	case p.needed[t.name] != "" && p.needed[t.name] != otherItems:
 		p.repeated[t] = true
-		return "rerun: repeats an undone setup"
+		return rule(p.needed[t.name])
 	case prev.marked && prev != p.mark && p.undone[t.name] && isUpstreamRepeated:
 		p.repeated[t] = true
 		return "rerun: repeats an undone mark"
 	case prev == p.mark:
 		p.keep(t, prev)
-		return ""
+		return p.followRepeats(t, prev)
 	case prev.marked:
 		p.keep(t, prev)
-		return "rerun: keeps a mark"
+		return cmp.Or(p.followRepeats(t, prev), "rerun: keeps a mark")
 	case isUpstreamRepeated:
 		p.repeated[t] = true
 		return "rerun: upstream is repeated"
+	case p.needed[t.name] == otherItems:
+		p.repeated[t] = true
+		return p.reuseItemsOfSuccess(t, prev)
 	case prev.state == succeeded:
 		p.keep(t, prev)
 		return "rerun: keeps a task"
@@ -174,17 +197,47 @@ func (p *rerunPlan) planTeardown(t, prev *task) rule {
 	}
 	upstream := p.directUpstream(t)
 	isUpstreamRepeated := some(upstream, func(u *task) bool { return p.repeated[u] && u.when != failed })
-	t.outstanding = prev.outstanding && !prev.marked
-	if p.rerunOf.begun {
-		t.outstanding = prev.state == failed || prev.state == cancelled
+	t.outstanding = p.wasLeftOutstanding(prev)
+	if t.outstanding {
+		t.replaces = slices.Clone(prev.replaces)
 	}
 	if t.outstanding && (p.onlyTeardowns || !isUpstreamRepeated) {
 		t.reusable = prev.succeededItems()
 	}
+	var reached rule
+	for _, old := range filter(p.rerunOf.teardowns(), p.wasLeftOutstanding) {
+		if some(old.undoes, func(setup string) bool { return p.takesOver(t, setup) }) {
+			t.outstanding, reached = true, "teardown: takes over from a failed one"
+			if p.isReplaced(old) {
+				t.replaces = slices.Concat(t.replaces, []string{old.name}, old.replaces)
+			}
+		}
+	}
 	t.outstanding = t.outstanding || t.name == p.from
 	p.forced[t] = some(upstream, func(u *task) bool { return p.forced[u] })
 	p.repeated[t] = t.outstanding || isUpstreamRepeated
-	return ""
+	return reached
+}
+
+func (p *rerunPlan) wasLeftOutstanding(prev *task) bool {
+	if p.rerunOf.begun {
+		return prev.state == failed || prev.state == cancelled
+	}
+	return prev.outstanding && !prev.marked
+}
+
+// takesOver reports whether a teardown undoes a setup that it did not undo in the run that is continued.
+func (p *rerunPlan) takesOver(t *task, setup string) bool {
+	before := p.rerunOf.task(t.name)
+	return t.isTeardownOf(setup) && (before == nil || !before.isTeardownOf(setup))
+}
+
+// isReplaced reports whether an earlier teardown is gone, and others have taken over all of its setups.
+func (p *rerunPlan) isReplaced(old *task) bool {
+	isOrphaned := func(setup string) bool {
+		return !some(p.tasks, func(t *task) bool { return p.takesOver(t, setup) })
+	}
+	return !some(p.teardowns(), func(t *task) bool { return t.name == old.name }) && !some(old.undoes, isOrphaned)
 }
 
 // planBystander plans an ordinary task of a rerun that retries only teardowns.
@@ -259,7 +312,7 @@ func (r *run) preview() (p preview) {
 }
 
 // planRerun returns the run that would continue old, or nil if the request is rejected.
-func (m *model) planRerun(old *run, from string) *run {
+func (m *model) planRerun(old *run, from, choice string) *run {
 	old = m.latestOfChain(old)
 	switch {
 	case !hasEnded(old.state) && !old.isReplaceable():
@@ -272,7 +325,7 @@ func (m *model) planRerun(old *run, from string) *run {
 		m.reach("rerun: rejected after success")
 		return nil
 	}
-	r := m.continuation(old, from, nil)
+	r := m.continuation(old, from, nil, choice)
 	if r != nil && r.hasNothingToUndo() {
 		return nil
 	}

@@ -46,6 +46,7 @@ type spec struct {
 	overlap, missed string
 	after           *job
 	afterInterval   string
+	afterCleanup    string
 }
 
 // job is a workflow, or a cron job, which is modelled as a workflow with one task.

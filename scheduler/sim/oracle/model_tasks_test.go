@@ -39,6 +39,7 @@ type taskSpec struct {
 	eachFrom string // the task that gives the items
 	each     []string
 	limit    int
+	literal  string // the parameter of that name, if it has one
 }
 
 func (s taskSpec) isMapped() bool  { return s.eachFrom != "" || s.each != nil }
@@ -69,6 +70,12 @@ type task struct {
 	undone      bool // in an earlier run
 	undoneSetup bool // it was a setup then
 	outstanding bool
+	replaces    []string // the failed teardowns whose place it has taken
+
+	keptInputs    *inputs // of its kept result or items
+	followedBy    string  // the cleanup that ran after those
+	followsRepeat bool    // it is a mark downstream of a result that is made again
+	hasKeptItems  bool    // in this run
 }
 
 type item struct {
@@ -120,10 +127,10 @@ func (r *run) trigger(t *task) (string, rule) {
 		return waiting, ""
 	}
 	upstream := r.directUpstream(t)
-	open := filter(upstream, r.seenThrough((*task).isOpen))
+	open := filter(upstream, r.seenBehind((*task).isOpen))
 	failure := some(upstream, func(u *task) bool {
-		overrun := t.when == failed && r.seenThrough((*task).hasOverrun)(u)
-		return !slices.Contains(open, u) && (overrun || r.seenThrough((*task).isFailure)(u))
+		overrun := t.when == failed && r.seenBehind((*task).hasOverrun)(u)
+		return !slices.Contains(open, u) && (overrun || r.seenBehind((*task).isFailure)(u))
 	})
 	early := t.when == failed && failure && !some(open, func(u *task) bool { return t.takesValueOf(u.name) })
 	if len(open) > 0 && !early {
@@ -207,7 +214,7 @@ func (m *model) expand(r *run, t *task) {
 		next := &item{text: text, state: waiting}
 		if n := slices.IndexFunc(t.reusable, func(i *item) bool { return i.text == text }); n >= 0 && t.isMapped() {
 			m.reach("rerun: keeps an item")
-			next = t.reusable[n]
+			next, t.hasKeptItems = t.reusable[n], true
 			t.reusable = slices.Delete(t.reusable, n, n+1)
 		}
 		t.items = append(t.items, next)

@@ -24,6 +24,13 @@ func (r *run) seenThrough(match func(*task) bool) func(*task) bool {
 	}
 }
 
+// seenBehind is like seenThrough, but also looks behind a mark that follows repeated tasks.
+func (r *run) seenBehind(match func(*task) bool) func(*task) bool {
+	return func(t *task) bool {
+		return r.seenThrough(match)(t) || t.followsRepeat && some(r.directUpstream(t), r.seenBehind(match))
+	}
+}
+
 func (r *run) isSeenAsSucceeded(t *task) bool {
 	return t.hasSucceeded() || t.state == skipped && some(r.setups(t), (*task).hasSucceeded)
 }
@@ -43,10 +50,12 @@ func (r *run) triggerTeardown(t *task) (string, rule) {
 }
 
 // needs reports whether a task is a user that needs a setup.
-func (r *run) needs(t, setup *task) bool {
+func (r *run) needs(t, setup *task) bool { return r.isUser(t, setup) && r.hasUnmarkedPath(t, setup) }
+
+func (r *run) isUser(t, setup *task) bool {
 	teardowns := r.teardownsOf(setup)
-	isUser := len(teardowns) == 0 || some(teardowns, func(d *task) bool { return r.isDownstream(d, t) })
-	return isUser && !t.isTeardown() && t.when != failed && r.hasUnmarkedPath(t, setup)
+	isAwaited := len(teardowns) == 0 || some(teardowns, func(d *task) bool { return r.isDownstream(d, t) })
+	return isAwaited && !t.isTeardown() && t.when != failed && r.isDownstream(t, setup)
 }
 
 func (r *run) hasUnmarkedPath(t, setup *task) bool {
@@ -117,6 +126,13 @@ func (m *model) endTeardown(r *run, t *task) {
 		r.deadline = m.handlersDeadline(r)
 	}
 	key := failedTeardown{r.firstOfChain(), t.name}
+	isDismissed := t.state == cancelled && r.skipTeardowns
+	if t.state != skipped && !isDismissed && !t.marked {
+		for _, name := range t.replaces {
+			m.reach("teardown: resolves the one that it replaces")
+			delete(r.job.attention, failedTeardown{r.firstOfChain(), name})
+		}
+	}
 	switch t.state {
 	case succeeded:
 		m.reach("teardown: succeeded")

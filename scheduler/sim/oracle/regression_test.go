@@ -34,7 +34,7 @@ func (s *scenario) finish(r *run, name, state string, v values) {
 // rerunFrom starts a rerun that names a task.
 func (s *scenario) rerunFrom(old *run, name string) *run {
 	s.logf("rerun %s from=%s", old, name)
-	r := s.planRerun(old, name)
+	r := s.planRerun(old, name, "")
 	s.post(true, old.job.name+"/rerun", object{"runs": []string{s.ids[old]}, "from": []string{name}}, nil)
 	s.startRerun(r)
 	s.sync()

@@ -22,13 +22,18 @@ type scenario struct {
 	resources         map[resourceKey]*resource
 	usedSkipTeardowns map[*run]bool
 
+	deploys int
+
 	hasTeardowns  bool
+	hasCleanup    bool // its workflow ends with a task with when: ended
 	hasRareEvents bool // late updates, and the removal of a workflow
 }
 
 const (
 	actionsPerSeed       = 18
 	actionsWithTeardowns = 32
+	// maxDeploys keeps the definitions of all runs in the live state, since the cluster has no history.
+	maxDeploys = 10
 )
 
 // mismatch is the panic that ends a scenario.
@@ -58,7 +63,7 @@ func (s *scenario) begin() {
 
 func (s *scenario) playRandomly() {
 	actions, limit := s.setUp(), actionsPerSeed
-	if s.hasTeardowns {
+	if s.hasTeardowns || s.hasCleanup {
 		limit = actionsWithTeardowns
 	}
 	for done := 0; done < limit && s.now.Sub(s.origin) < horizon-4*day; {
@@ -97,6 +102,10 @@ func (s *scenario) setUp() (actions []func(*job)) {
 			s.logf("kills are slow")
 			s.slowKills, s.cluster.slowKills = true, true
 		}
+		if t := &d.tasks[len(d.tasks)-1]; t.needs != nil && !t.isTeardown() && s.chance(50) {
+			t.when, s.hasCleanup = ended, true
+			add(100, 8, s.rerun)
+		}
 		create("flow", d)
 	case "schedule":
 		create("flow", s.randomSpec(pick(s, 1, 2, 3), true))
@@ -116,7 +125,7 @@ func (s *scenario) setUp() (actions []func(*job)) {
 	add(40, 2, s.cancelRun)
 	add(80, 5, s.rerun)
 	add(60, 5, s.markTasks)
-	add(50, 1, s.redeploy)
+	add(50, pick(s, 1, 4), s.redeploy)
 	add(40, 4, s.togglePause)
 	add(40, 1, s.outage)
 	add(40, 1, s.failOver)
@@ -205,12 +214,13 @@ func (s *scenario) put(j *job, d spec) {
 	s.logf("deploy %s%s", j.name, d)
 	if d.isValid() {
 		s.deploy(j, d)
+		s.deploys++
 	}
 	s.send(d.isValid(), "PUT", j.name, j.file(d), nil)
 }
 
 func (s *scenario) redeploy(j *job) {
-	if d := j.spec; !j.isCron {
+	if d := j.spec; !j.isCron && s.deploys < maxDeploys {
 		d.tasks = s.changeTasks(d.tasks)
 		s.put(j, d)
 	}
@@ -287,8 +297,9 @@ func (s *scenario) rerun(j *job) {
 	if s.hasTeardowns && s.chance(20) {
 		from = pick(s, filter(j.spec.tasks, taskSpec.isTeardown)...).name
 	}
-	s.logf("rerun %s%s", old, fields("from", from, "plan", plan, "ignore-after", ignoreAfter))
-	body := object{"runs": []string{s.ids[old]}, "plan": plan}
+	choice := s.randomChoice()
+	s.logf("rerun %s%s", old, fields("from", from, "plan", plan, "ignore-after", ignoreAfter, "after-cleanup", choice))
+	body := object{"runs": []string{s.ids[old]}, "plan": plan, "after_cleanup": choice}
 	if from != "" {
 		body["from"] = []string{from}
 	}
@@ -296,7 +307,7 @@ func (s *scenario) rerun(j *job) {
 		body["ignore_after"] = true
 	}
 	var resp page[apiRerun]
-	r := s.planRerun(old, from)
+	r := s.planRerun(old, from, choice)
 	accepted := r != nil && (plan || r.mayStart())
 	s.post(accepted, j.name+"/rerun", body, &resp)
 	if !accepted {
@@ -308,6 +319,9 @@ func (s *scenario) rerun(j *job) {
 		s.startRerun(r)
 	}
 }
+
+// randomChoice returns an after_cleanup, which may be empty.
+func (s *scenario) randomChoice() string { return pick(s, "", "", "keep", "repeat") }
 
 func (s *scenario) rerunCron(old *run) {
 	s.logf("rerun %s", old)
@@ -333,8 +347,10 @@ func (s *scenario) markTasks(j *job) {
 }
 
 func (s *scenario) markTask(r *run, name string, v values) {
-	s.logf("mark %s %s with %v", r, name, v)
-	s.post(s.mark(r, name, v), s.path(r)+"/tasks/"+name+"/succeed", object{"values": v}, nil)
+	choice := s.randomChoice()
+	s.logf("mark %s %s with %v%s", r, name, v, fields("after-cleanup", choice))
+	body := object{"values": v, "after_cleanup": choice}
+	s.post(s.mark(r, name, v, choice), s.path(r)+"/tasks/"+name+"/succeed", body, nil)
 	s.sync()
 }
 

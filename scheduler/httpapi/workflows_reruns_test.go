@@ -1,0 +1,163 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
+
+// failBeforeCleanup runs create → export → publish → clean, of which export fails, and returns the run. cleanup has
+// the fields that make clean run anyway, and choice is the workflow's after_cleanup.
+func (w *world) failBeforeCleanup(cleanup string, choice api.AfterCleanup) string {
+	w.put(replicaJob, fmt.Sprintf(`{"kind": "workflow", "after_cleanup": %q, "tasks": {"create": {%[2]s},
+		"export": {"needs": ["create"], %[2]s}, "publish": {"needs": ["export"], %[2]s}, "clean": {%[3]s, %[2]s}}}`,
+		choice, work, cleanup))
+	run := w.startReplicaRun()
+	w.endReplicaTask("create", 0)
+	w.endReplicaTask("export", 1)
+	w.endReplicaTask("clean", 0)
+	return run
+}
+
+const (
+	whenEnded = `"needs": ["publish"], "when": "ended"`
+	undoes    = `"undoes": ["create"]`
+)
+
+func (w *world) planRerun(run string, choice api.AfterCleanup) api.Rerunning {
+	w.Helper()
+	request := api.Rerun{Runs: []string{run}, Plan: true, AfterCleanup: choice}
+	plan, err := w.Rerun(ctx, replicaJob, request, client.WriteOptions{})
+	require.NoError(w, err)
+	return plan.Items[0]
+}
+
+// mustRefuse runs a command that has to fail, and returns its error.
+func (w *world) mustRefuse(args ...string) string {
+	w.Helper()
+	code, _, stderr := w.runCLI("", args...)
+	require.NotZero(w, code, "%v", args)
+	return stderr
+}
+
+func TestRerun_AfterACleanupNeedsAChoice(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const refusal = "needs the results of create, but clean ran afterwards"
+		w := begin(t)
+		id := w.failBeforeCleanup(whenEnded, "")
+		run := replicaJob + "/" + id
+		require.Contains(t, w.mustRefuse("workflow", "rerun", run), refusal)
+		require.Contains(t, w.mustRefuse("rerun", run), refusal)
+		require.Contains(t, w.mustRefuse("workflow", "mark", run, "export"), refusal)
+		require.Contains(t, w.mustRefuse("workflow", "rerun", run, "--after-cleanup", "both"), "keep or repeat")
+		require.Len(t, read[api.Page[api.Run]](w, "/v1/jobs/"+replicaJob+"/runs").Items, 1)
+		require.Equal(t, strings.Fields("create export publish clean"), w.planRerun(id, api.AfterCleanupRepeat).Tasks)
+
+		w.mustCLI("", "rerun", run, "--after-cleanup", "keep", "--plan")
+		w.mustCLI("", "rerun", run, "--after-cleanup", "keep")
+		export := w.awaitRunning(replicaJob+"--export", 1)[0]
+		w.mustCLI("", "cancel", replicaJob+"/"+w.engine.View().Run(export.Job, export.Run).Parent.Run)
+		w.deliver(w.mesos.update(export.ID, core.MesosKilled, nil))
+		require.Contains(t, w.mustRefuse("workflow", "rerun", run), refusal, "although clean did not run this time")
+	})
+}
+
+func TestRerun_AfterACleanupFollowsTheWorkflowsChoice(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		run := w.failBeforeCleanup(whenEnded, api.AfterCleanupKeep)
+		require.Equal(t, []string{"create"}, w.planRerun(run, "").Keeps)
+		require.Empty(t, w.planRerun(run, api.AfterCleanupRepeat).Keeps)
+		require.Empty(t, w.planRerun(w.failBeforeCleanup(whenEnded, api.AfterCleanupRepeat), "").Keeps)
+
+		for _, spec := range []string{
+			`{"kind": "workflow", "after_cleanup": "both", "tasks": {"a": {` + work + `}}}`,
+			`{"kind": "workflow", "tasks": {"a": {"after_cleanup": "keep", ` + work + `}}}`,
+		} {
+			resp := w.do("PUT", "/v1/jobs/"+replicaJob, spec)
+			require.Equal(t, http.StatusUnprocessableEntity, resp.status)
+			require.Contains(t, resp.body, "after_cleanup")
+		}
+	})
+}
+
+func TestRerun_OfAGroupPassesTheChoiceOn(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.failBeforeCleanup(whenEnded, "")
+		w.mustCLI("", "run", replicaJob, "--group", "nightly")
+		w.endReplicaTask("create", 0)
+		w.endReplicaTask("export", 1)
+		w.endReplicaTask("clean", 0)
+		require.Contains(t, w.mustRefuse("rerun", replicaJob, "--group", "nightly"), "clean ran afterwards")
+		w.mustCLI("", "rerun", replicaJob, "--group", "nightly", "--after-cleanup", "repeat")
+		w.awaitRunning(replicaJob+"--create", 1)
+	})
+}
+
+func TestMark_AfterATeardownNeedsAChoice(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		run := replicaJob + "/" + w.failBeforeCleanup(undoes, api.AfterCleanupKeep)
+		require.Contains(t, w.mustRefuse("workflow", "mark", run, "export"),
+			"without the resources of create, which clean has removed")
+
+		w.mustCLI("", "workflow", "mark", run, "export", "--after-cleanup", "repeat")
+		require.Empty(t, read[api.Page[api.Run]](w, "/v1/jobs/"+replicaJob+"--publish/runs").Items)
+		for _, task := range []string{"create", "publish", "clean"} {
+			w.endReplicaTask(task, 0)
+		}
+		require.Equal(t, "succeeded", read[api.Job](w, "/v1/jobs/"+replicaJob).LastResult.State)
+	})
+}
+
+func TestRerun_RepeatsTasksWhoseInputsHaveChanged(t *testing.T) {
+	const loader = "data/prod/loader"
+	type definition struct{ version, currency, mode, format, regions string }
+	deploy := func(w *world, d definition) {
+		w.put(loader, fmt.Sprintf(`{"kind": "batch", "parameters": {"format": {"default": %q}}, %s}`, d.format, work))
+		w.put(replicaJob, fmt.Sprintf(`{"kind": "workflow", "parameters": {"mode": {"default": %q}}, "tasks": {
+			"price": {"parameters": {"currency": %q}, "env": {"V": %q}, %[4]s},
+			"scan": {"parameters": {"mode": {"from": "parameters.mode"}}, %[4]s},
+			"load": {"run": %[5]q}, "region": {"each": [%[6]s], %[4]s},
+			"publish": {"needs": ["price", "scan", "load", "region"], %[4]s}}}`,
+			d.mode, d.currency, d.version, work, loader, d.regions))
+	}
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		deploy(w, definition{"1", "usd", "full", "csv", `"emea"`})
+		run := w.startReplicaRun()
+		w.end(w.awaitRunning(loader, 1)[0].ID, 0)
+		for _, task := range []string{"price", "scan", "region"} {
+			w.endReplicaTask(task, 0)
+		}
+		w.endReplicaTask("publish", 1)
+		for repeated, d := range map[string]definition{
+			"":      {"2", "usd", "full", "csv", `"emea"`},
+			"price": {"1", "eur", "full", "csv", `"emea"`},
+			"scan":  {"1", "usd", "fast", "csv", `"emea"`},
+			"load":  {"1", "usd", "full", "tsv", `"emea"`},
+		} {
+			deploy(w, d)
+			plan := w.planRerun(run, "")
+			require.Equal(t, strings.Fields(repeated+" publish"), plan.Tasks)
+			require.Empty(t, plan.Warnings)
+		}
+
+		deploy(w, definition{"1", "usd", "full", "csv", `"emea"`})
+		w.mustCLI("", "workflow", "rerun", replicaJob+"/"+run)
+		w.endReplicaTask("publish", 1)
+		deploy(w, definition{"1", "usd", "full", "csv", `"emea", "apac"`})
+		plan := w.planRerun(run, "")
+		require.Equal(t, []string{"region", "publish"}, plan.Tasks)
+		require.Equal(t, map[string]int{"region": 1}, plan.KeptItems, "although the last rerun kept the whole task")
+	})
+}
