@@ -326,9 +326,13 @@ func (s *scenario) randomChoice() string { return pick(s, "", "", "keep", "repea
 func (s *scenario) rerunCron(old *run) {
 	s.logf("rerun %s", old)
 	r := old.job.newRun(old.interval)
-	r.rerunOf = old
-	s.post(hasEnded(old.state) && s.request(r), old.job.name+"/runs",
-		object{"runs": []object{{"rerun_of": s.ids[old]}}}, nil)
+	latest := s.latestOfChain(old)
+	isRepaired := latest != old && latest.state == succeeded
+	accepted := hasEnded(latest.state) && !isRepaired && s.request(r)
+	if accepted {
+		r.rerunOf, latest.rerun = latest, r
+	}
+	s.post(accepted, old.job.name+"/runs", object{"runs": []object{{"rerun_of": s.ids[old]}}}, nil)
 }
 
 // markTasks marks a task of a run, or two in a row. It prefers failed and skipped tasks.
