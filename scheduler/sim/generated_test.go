@@ -28,9 +28,10 @@ var notScheduling = map[string]string{
 		Sidecars.OnExit Sidecars.Retries Sidecars.Restart After.Args After.Timeout After.Retries
 		Entrypoint Workdir Init Hostname DNS DropCapabilities Volumes.SameAs Secrets.Owner Sidecars.Entrypoint
 		After.Entrypoint PortMappings.Private`,
-	"no simulated sidecar crashes":      `Update.IgnoreSidecars`,
-	"only the autoscaler reads it":      `Autoscale.CPU Autoscale.ScaleDownDelay`,
-	"admission turns it into a command": `Health.Image Ready.Image`,
+	"only the plan of a rerun reads it, which the oracle tests": `AfterCleanup`,
+	"no simulated sidecar crashes":                              `Update.IgnoreSidecars`,
+	"only the autoscaler reads it":                              `Autoscale.CPU Autoscale.ScaleDownDelay`,
+	"admission turns it into a command":                         `Health.Image Ready.Image`,
 	"admission allows or rejects it, and then only the container has it": `Capabilities Devices Privileged
 		NetworkName`,
 	"core only stores it, or passes it on": `Labels Metrics Announce.Port Balancer.Service Balancer.Port Balancer.Domains
