@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -94,6 +95,30 @@ func (t *eachTable) skipHeader(line int) {
 	t.isAtGap = true
 }
 
+func (t *eachTable) titleError(title, header int) error {
+	return t.errorAt(title, fmt.Errorf("it looks like a title above the header in line %d: "+
+		"remove it, or pass --accept-row %d to accept it as a title", header, title))
+}
+
+// takeAsTitle drops the last row, which is the title of the header in a line. It fails unless the user has said so.
+func (t *eachTable) takeAsTitle(header int) error {
+	last := len(t.rows) - 1
+	if title := t.rows[last].line; !t.isAccepted(title) {
+		return t.titleError(title, header)
+	}
+	t.rows = t.rows[:last]
+	return nil
+}
+
+// endsWithLoneCell reports whether the last row has only one value, and the row before it has more.
+func (t *eachTable) endsWithLoneCell() bool {
+	filled := func(row eachRow) int {
+		return len(slices.DeleteFunc(slices.Collect(maps.Values(row.values)), isBlank))
+	}
+	n := len(t.rows)
+	return n >= 2 && filled(t.rows[n-1]) == 1 && filled(t.rows[n-2]) > 1
+}
+
 // readList reads a list. If it begins with the name of its parameter, as an exported column does, that is a header.
 func (t *eachTable) readList() error {
 	t.columns = []string{t.listName}
@@ -106,6 +131,11 @@ func (t *eachTable) readList() error {
 		case isBlank(value):
 			t.isAtGap = true
 		case mayBeHeader && columnName(value) == t.listName && !t.isAccepted(line):
+			t.skipHeader(line)
+		case len(t.rows) == 1 && columnName(value) == t.listName && !t.isAccepted(line):
+			if err := t.takeAsTitle(line); err != nil {
+				return err
+			}
 			t.skipHeader(line)
 		default:
 			if err := t.addRow(line, map[string]string{t.listName: value}); err != nil {
@@ -151,6 +181,11 @@ func (t *eachTable) readTable() error {
 		case header == nil:
 			header, err = t.setColumns(cells)
 		case isSameHeader(header, cells) && !t.isAccepted(line):
+			if t.endsWithLoneCell() {
+				if err := t.takeAsTitle(line); err != nil {
+					return err
+				}
+			}
 			t.skipHeader(line)
 		case (joints[line] || t.hasOnlyColumnNames(cells)) && !t.isAccepted(line):
 			err = fmt.Errorf("another file begins here, with another header than line %d: give both the same "+
@@ -184,8 +219,7 @@ func (t *eachTable) fromHeader() (text string, headerLine int, err error) {
 		if t.isHeader(content) {
 			for _, title := range titles {
 				if !t.isAccepted(title) {
-					return "", 0, t.errorAt(title, fmt.Errorf("it looks like a title above the header in line %d: "+
-						"remove it, or pass --accept-row %d to accept it as a title", line, title))
+					return "", 0, t.titleError(title, line)
 				}
 			}
 			return fromLine(line, offset), line, nil

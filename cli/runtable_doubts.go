@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
@@ -108,9 +109,30 @@ func (s *columnSum) add(n float64) {
 	s.last = n
 }
 
+// groupedDigits matches a number whose digits are grouped by commas, or by points or spaces.
+var groupedDigits = lazyregexp.New(`^-?\d{1,3}(?:(?:,\d{3})+(\.\d+)?|(?:[. \x{a0}\x{202f}]\d{3})+(,\d+))$`)
+
+// parseNumber reads a cell as a sheet shows a number, with a currency sign or grouped digits.
 func parseNumber(cell string) (n float64, ok bool) {
-	n, err := strconv.ParseFloat(strings.TrimSpace(withDecimalPoint(cell)), 64)
+	cell = strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Sc, r) })
+	if match := groupedDigits().FindStringSubmatch(cell); match != nil {
+		fraction := match[1] + match[2]
+		cell = strings.Map(withoutGrouping, strings.TrimSuffix(cell, fraction)) + fraction
+	}
+	n, err := strconv.ParseFloat(withDecimalPoint(cell), 64)
 	return n, err == nil && !math.IsInf(n, 0) && !math.IsNaN(n)
+}
+
+func withoutGrouping(r rune) rune {
+	if r == '-' || unicode.IsDigit(r) {
+		return r
+	}
+	return -1
+}
+
+// isRoundedSum reports whether a number may be the sum of amounts that are shown rounded to hundredths.
+func isRoundedSum(n float64, of columnSum) bool {
+	return of.terms >= 2 && math.Abs(n-of.sum) <= 0.005*float64(of.terms+1)
 }
 
 func isNearly(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Abs(a) }
@@ -147,18 +169,20 @@ func (t *eachTable) rejectTotals() error {
 // named Total, and 10, 20, 30 is ordinary data. isLast means that the row ends the table, or a part of it.
 func (t *eachTable) looksLikeTotals(row eachRow, isLast bool, above, all []columnSum) bool {
 	var label string // its first text
-	var sumsAbove, sumsOthers, isNoCoincidence bool
+	var sumsAbove, roughlySumsAbove, sumsOthers, isNoCoincidence, lacksNumber bool
 	for i, column := range t.columns {
 		cell := strings.TrimSpace(row.values[column])
 		n, isNumber := parseNumber(cell)
 		if !isNumber && label == "" {
 			label = cell
 		}
+		lacksNumber = lacksNumber || cell == "" && above[i].terms >= 2
 		if n == 0 || !isNumber {
 			continue
 		}
 		isSum := above[i].terms >= 2 && isNearly(n, above[i].sum)
 		sumsAbove = sumsAbove || isSum
+		roughlySumsAbove = roughlySumsAbove || isRoundedSum(n, above[i])
 		sumsOthers = sumsOthers || all[i].terms >= 3 && isNearly(2*n, all[i].sum)
 		isNoCoincidence = isNoCoincidence || isSum && isUnlikelySum(cell, above[i])
 	}
@@ -167,6 +191,8 @@ func (t *eachTable) looksLikeTotals(row eachRow, isLast bool, above, all []colum
 		return true
 	case totalLabel().MatchString(label):
 		return isLast || sumsAbove || sumsOthers
+	case vagueTotalLabel().MatchString(label) && isLast:
+		return roughlySumsAbove || lacksNumber
 	case !sumsAbove:
 		return false
 	}

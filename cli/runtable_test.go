@@ -122,6 +122,12 @@ func TestEach_QuotesDoubtfulRowsUntilTheyAreAccepted(t *testing.T) {
 		{"customer,amount/North,10/Lake,20/East total,30/Hill,5", 4, totals, 4},
 		{"customer;amount/North;10,5/Lake;20/Hill;1,25/Yhteensä;31,75", 5, totals, 4},
 		{"customer,amount/North,10/Total,10/customer,amount/Lake,20", 3, totals, 3},
+		{`customer,amount/North,1200.25/Lake,2000.5/,"3,200.75"`, 4, totals, 3},
+		{"customer;amount/North;1200,25/Lake;2000,5/;3.200,75 €", 4, totals, 3},
+		{"customer,amount/North,10/Lake,22/Sum,$32", 4, totals, 3},
+		{"customer,amount/North,10/Lake,22/Total (2 customers),", 4, totals, 3},
+		{"customer,amount/North,2.01/Lake,4.02/Total amount,6.04", 4, totals, 3},
+		{"customer,amount/North,1/April,/customer,amount/Lake,2", 3, title, 2},
 		{"customer;amount/North;0,75/Lake;1.500", 3, "1.500 is ambiguous for amount: write 1500", 2},
 		{"customer;amount/North;20/Lake;1.500", 3, number, 2},
 		{"customer,amount/North,\"1,500\"", 2, number, 1},
@@ -159,9 +165,19 @@ func TestEach_HasNoDoubtsAboutOrdinaryData(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Len(t, rows, strings.Count(text, "/"), text)
 	}
-	rows, err := readEach("customer=-", linesOfRows("North/customer/sum"))
+	rows, err := readEach("customer=-", linesOfRows("North/Lake/customer/sum"))
 	require.NoError(t, err)
-	require.Len(t, rows, 3, "a list without a header has none further down")
+	require.Len(t, rows, 4, "a list without a header has none further down")
+}
+
+func TestEach_QuotesTheTitleOfAList(t *testing.T) {
+	t.Parallel()
+	text := linesOfRows("March/customer/North")
+	_, err := readEach("customer=-", text)
+	require.ErrorContains(t, err, `line 1, "March": it looks like a title`)
+	rows, err := readEach("customer=-", text, 1)
+	require.NoError(t, err)
+	require.Equal(t, []string{"North"}, columnOf(rows, "customer"))
 }
 
 func TestEach_ChangesOnlyTheCommasOfFloats(t *testing.T) {
