@@ -112,6 +112,7 @@ type StartRuns struct {
 	// Only checks whether the runs would be accepted, and starts none.
 	Plan bool `json:"plan,omitempty"`
 	// Leaves out each rerun whose earlier run already has a rerun, so that concurrent callers repeat a failure once.
+	// It also leaves out those of runs whose outputs were lost.
 	SkipRepeated bool `json:"skip_repeated,omitempty"`
 	// Repeats a run even if its rerun is unfinished or has succeeded; otherwise the request fails with 409. It does not
 	// apply to workflows, whose reruns name the tasks to repeat.

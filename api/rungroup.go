@@ -14,7 +14,8 @@ type RunGroup struct {
 	// Runs that failed and were not rerun, by ID; at most 100, and only when a single group is requested.
 	Failures []Run `json:"failures,omitempty"`
 	// True when `failures` or a stream's `ended` lack details of runs, because those have left the live state and
-	// history cannot supply them. The counts are complete in any case.
+	// history cannot supply them. The counts are complete, except in a list's entries for groups from before an upgrade
+	// from 7f30900c.
 	LiveOnly bool `json:"live_only,omitempty"`
 	// Runs that have ended since the previous event, in the order in which they ended; only in a stream.
 	Ended []Run `json:"ended,omitempty"`
@@ -58,6 +59,8 @@ type GroupRerun struct {
 	Planned []string `json:"planned,omitempty"` // IDs of the runs that would be repeated; only for a plan
 	// How many runs were left out because their outputs were lost, and `lost_outputs` was not set.
 	OutputsLost int `json:"outputs_lost,omitempty"`
+	// How many runs of a workflow were left out because a run outside the group has done their work again.
+	Superseded int `json:"superseded,omitempty"`
 	// How many runs cannot be repeated, because they are no longer kept. They still count in the group.
 	Expired  int      `json:"expired,omitempty"`
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes

@@ -90,7 +90,7 @@ func rerunGroup(ctx context.Context, o *output, c *client.Client, job string, re
 		return err
 	}
 	o.warn(result.Warnings...)
-	warnOfLostOutputs(o, result)
+	warnOfLeftOutRuns(o, result)
 	watch := newRunGroupWatch(o, c, job, request.Group)
 	if len(result.Runs) > 0 {
 		err := watch.reportStarted(ctx, result.Runs, wait)
@@ -118,10 +118,13 @@ func nothingToRepeat(job string, g *api.RunGroup) string {
 		job, g.Group, g.Runs.Failed+g.Runs.Cancelled, g.Runs.Waiting+g.Runs.Running)
 }
 
-func warnOfLostOutputs(o *output, result *api.GroupRerun) {
+func warnOfLeftOutRuns(o *output, result *api.GroupRerun) {
 	if result.OutputsLost > 0 {
 		o.warn("left out " + english.Count(result.OutputsLost, "run") + " whose command succeeded, but whose " +
 			"outputs were lost: add --lost-outputs if the command is safe to repeat")
+	}
+	if result.Superseded > 0 {
+		o.warn("left out " + english.Count(result.Superseded, "run") + " that a later run outside the group has superseded")
 	}
 }
 
@@ -150,7 +153,7 @@ func planGroupRerun(ctx context.Context, o *output, c *client.Client, job string
 		return printRerunPlan(ctx, o, c, runs, request.Resources, nothingToRepeat(job, g))
 	}
 	o.warn(result.Warnings...)
-	warnOfLostOutputs(o, result)
+	warnOfLeftOutRuns(o, result)
 	runs = slices.DeleteFunc(runs, func(r api.Run) bool {
 		_, isPlanned := slices.BinarySearch(result.Planned, r.ID)
 		return !isPlanned

@@ -162,5 +162,9 @@ func (w *runGroupWatch) reportOutcome(g *api.RunGroup) error {
 	if i := slices.IndexFunc(w.failures, func(r api.Run) bool { return r.Task != "" }); i >= 0 {
 		text += fmt.Sprintf("\n`perigee logs %s/%s` shows the output of the first", w.job, w.failures[i].ID)
 	}
-	return failuref("%s\n`perigee rerun %s --group %s` repeats them", text, w.job, shellQuote(w.group))
+	text += fmt.Sprintf("\n`perigee rerun %s --group %s` repeats them", w.job, shellQuote(w.group))
+	if slices.ContainsFunc(w.failures, func(r api.Run) bool { return r.OutputsLost }) {
+		text += ", and with --lost-outputs also those that have only lost their outputs"
+	}
+	return failuref("%s", text)
 }

@@ -157,6 +157,9 @@ func (v *visit) rerunGroup(form url.Values) (note, next string, err error) {
 		note += " " + english.Plural(result.OutputsLost, "run with lost outputs was", "runs with lost outputs were") +
 			" left out."
 	}
+	if result.Superseded > 0 {
+		note += " " + english.Plural(result.Superseded, "run has", "runs have") + " been superseded outside the group."
+	}
 	if result.Expired > 0 {
 		note += " " + english.Plural(result.Expired, "run is", "runs are") + " no longer kept, and cannot be repeated."
 	}

@@ -169,14 +169,18 @@ func (qs *quarantines) removeJob(j *quarantinedJob, ifMatch *uint64) (Result, *E
 		switch rec := w.Record.(type) {
 		case *record.Run:
 			if !rec.State.Terminal() {
-				rec = rec.Copy()
-				rec.State, rec.Reason, rec.EndedAt = runCancelled, removedInQuarantine, qs.now
+				rec = qs.cancelRemovedRun(rec)
 			}
 			qs.retention.sendToHistory(rec)
+		case *record.AcceptedRuns:
+			for _, accepted := range rec.Runs {
+				accepted = accepted.Copy()
+				accepted.Job = rec.Job
+				qs.cancelRemovedRun(accepted)
+			}
 		case *record.Deploy:
 			qs.retention.sendToHistory(qs.endedDeploy(rec))
 		case *record.Job:
-			qs.abandonGroups(rec.Key)
 			qs.emit(&record.Event{Type: "job.removed", Job: rec.Key})
 		}
 	}
@@ -274,4 +278,12 @@ func (fs *workflows) mayAdvance(w *run) bool {
 		}
 	}
 	return true
+}
+
+// cancelRemovedRun returns a cancelled copy of an unfinished run whose record is deleted, and counts it in its group.
+func (qs *quarantines) cancelRemovedRun(rec *record.Run) *record.Run {
+	rec = rec.Copy()
+	rec.State, rec.Reason, rec.EndedAt = runCancelled, removedInQuarantine, qs.now
+	qs.countInGroup(rec)
+	return rec
 }

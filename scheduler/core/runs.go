@@ -321,6 +321,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		case api.KindWorkflow:
 			rec.Instant, rec.Since, rec.Zone = n.Instant, n.Since, n.Zone
 			rec.MaxParallel, rec.SkipUpstreamWait, rec.Resolved = n.MaxParallel, n.SkipUpstreamWait, n.Settled
+			rec.OutputsLost = n.Replaces.GetOutputsLost() && flow.CarriedFailure(rec) != nil
 			rec.FirstRun, rec.TeardownsOnly = n.FirstRun, n.TeardownsOnly
 		case api.KindCron:
 			rec.CountsFor = cmp.Or(n.CountsFor, lastDue)

@@ -52,7 +52,7 @@ func (gs *runGroups) find(job, name string) *runGroup { return gs.byID[runGroupI
 
 // of returns the group in which a run counts, or nil.
 func (gs *runGroups) of(r *record.Run) *runGroup {
-	if r.Group == "" || r.Parent != nil {
+	if r.Group == "" {
 		return nil
 	}
 	return gs.find(r.Job, r.Group)
@@ -175,23 +175,6 @@ func (s *state) countInGroup(r *record.Run) {
 		s.listUnrepaired(g, u)
 	}
 	s.runGroups.reindex(g)
-}
-
-// abandonGroups counts the unfinished runs of a job's groups as cancelled, when their records are deleted unread.
-func (s *state) abandonGroups(job string) {
-	var unfinished []*runGroup
-	for id, g := range s.runGroups.byID {
-		if id.job == job && g.ended == nil {
-			unfinished = append(unfinished, g)
-		}
-	}
-	slices.SortFunc(unfinished, func(a, b *runGroup) int { return cmp.Compare(a.key, b.key) })
-	for _, g := range unfinished {
-		rec := s.editRunGroup(g)
-		rec.Cancelled += uint32(rec.Unfinished())
-		rec.EndedAt = s.now
-		s.runGroups.reindex(g)
-	}
 }
 
 // pruneRunGroups drops the oldest ended groups beyond the limits, as far as the step's budget allows. A group lists

@@ -93,9 +93,12 @@ func (rn *runs) decideRerun(j *job, repeat rungroup.Repeat, n NewRun, last *reco
 	if repeat != rungroup.RepeatNever || !isOwnGroup {
 		return repeat.Decide(n.RerunOf, last)
 	}
-	// The group knows better than the chain, from which retention drops runs.
-	hasRerunHere := last.Id != n.RerunOf && last.Group == n.Group
-	if hasRerunHere || !g.counts(n.Replaces) {
+	hasRerun := last.Id != n.RerunOf
+	hasFailedElsewhere := hasRerun && last.Group != n.Group && rungroup.IsUnsuccessful(last)
+	// Retention drops reruns from the chain, but the group remembers that they have replaced the run.
+	mayCount := g.counts(n.Replaces) || g.rec.Partial
+	isRepeated := hasRerun && !hasFailedElsewhere
+	if isRepeated || !mayCount {
 		return rungroup.Skip
 	}
 	return rungroup.Replace

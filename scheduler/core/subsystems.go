@@ -51,7 +51,7 @@ import (
 //	Stop           stops Core
 //	Task           retention offers tasks runs services holds secrets deploys master quarantines Core
 //	Token          tokens
-//	Unrepaired     retention runs
+//	Unrepaired     retention runs quarantines
 //	Upstreams      balancers
 //	Volume         offers holds volumes oneOffs master
 //	Webhook        webhooks

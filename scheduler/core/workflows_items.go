@@ -53,6 +53,7 @@ func (fs *workflows) startChild(w *run, s *workflowTask) error {
 	if s.started == s.items.Len() {
 		s.input = nil
 	}
+	fs.runs.joinGroup(j, NewRun{Group: rec.Group})
 	r := fs.runs.newRun(j, rec, values, runActive, "")
 	r.parent = w
 	s.runs = append(s.runs, r)

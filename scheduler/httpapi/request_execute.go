@@ -16,6 +16,12 @@ const commitTimeout = 30 * time.Second
 // execute performs a write and returns once it is durable, with a view that includes it. If a deploy in
 // progress prevents the write, the error contains that deploy.
 func (s *handlerDeps) execute(ctx context.Context, op core.Op) (core.Result, *engine.View, error) {
+	if start, ok := op.(core.StartRuns); ok {
+		if err := s.reviveGroups(ctx, &start); err != nil {
+			return core.Result{}, nil, err
+		}
+		op = start
+	}
 	in := writeRequestOf(ctx)
 	waitCtx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()

@@ -52,6 +52,9 @@ func (s runHandlers) startRuns(
 			rerunWarnings = append(rerunWarnings, warnings...)
 		}
 	}
+	if start.SkipRepeated {
+		op.Runs = slices.DeleteFunc(op.Runs, func(run core.NewRun) bool { return run.Replaces.GetOutputsLost() })
+	}
 	out, err := s.submitRuns(ctx, reader, op)
 	if err == nil {
 		out.Body.Warnings = append(out.Body.Warnings, core.JoinWarnings(rerunWarnings)...)
@@ -78,9 +81,6 @@ func (s runHandlers) submitRuns(
 ) (*opResponse[api.Written], error) {
 	s.addRunVariables(reader.v, op)
 	if v := s.Scheduler.View(); !isRetry(ctx, v) {
-		if err := reader.reviveGroups(ctx, &op); err != nil {
-			return nil, err
-		}
 		if err := s.resolver.Runs(ctx, v, &op); err != nil {
 			return nil, err
 		}

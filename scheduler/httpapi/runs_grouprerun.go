@@ -3,13 +3,13 @@ package httpapi
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/rerun"
 	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // rerunGroup repeats the unrepaired runs of a group. Core leaves out those that somebody else has repeated meanwhile.
@@ -23,7 +23,7 @@ func (s runHandlers) rerunGroup(
 		return nil, err
 	}
 	reader := s.newRerunReader(*in)
-	group, err := reader.group(ctx, body.Group)
+	group, err := s.readRunGroup(ctx, reader.v, newGroupRuns(in.key(), body.Group))
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +76,12 @@ func (c *rerunReader) planGroupRerun(
 			out.Expired++
 			continue
 		}
+		if isOutdated, err := c.isOutdated(ctx, earlier); err != nil {
+			return nil, err
+		} else if isOutdated {
+			out.Superseded++
+			continue
+		}
 		if len(batches[len(batches)-1].Runs) == api.MaxRunsPerCall || budget.IsHalfSpent() {
 			batches, budget = append(batches, core.StartRuns{}), rerun.Budget{}
 		}
@@ -94,25 +100,16 @@ func (c *rerunReader) planGroupRerun(
 	return batches, nil
 }
 
-// group returns a group with its unrepaired runs, from its record or else from its runs.
-func (c *rerunReader) group(ctx context.Context, name string) (rungroup.Group, error) {
-	if rec := c.v.RunGroup(c.job, name); rec != nil {
-		return rungroup.Group{RunGroup: rec, Unrepaired: unrepairedRuns(c.v, c.job, name)}, nil
+// isOutdated reports whether a workflow's run has been continued in another group, or its interval has a later run.
+func (c *rerunReader) isOutdated(ctx context.Context, w *record.Run) (bool, error) {
+	if !c.isWorkflow {
+		return false, nil
 	}
-	if g, ok := c.archived[name]; ok {
-		return g, nil
+	latest, err := c.latest(ctx, w.Id)
+	if err != nil {
+		return false, err
 	}
-	runs := newGroupRuns(c.job, name)
-	if err := runs.readAll(ctx, c.v, c.History); err != nil {
-		return rungroup.Group{}, err
-	}
-	g := runs.tally()
-	if g.Unfinished() > 0 {
-		return g, newProblem(http.StatusConflict, "the runs of %s in group %s belong to a workflow's run that has "+
-			"not ended: wait for it, or cancel it", c.job, name).withKind("conflict")
-	}
-	c.archived[name] = g
-	return g, nil
+	return latest.Id != w.Id || c.supersededBy(w) != "", nil
 }
 
 // explainPartialRerun adapts the error of a batch of reruns to a request that names only their group. started is how

@@ -7,7 +7,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -42,30 +41,20 @@ func (s runGroupHandlers) list(
 	}
 	var groups []*record.RunGroup
 	v.RunGroups(in.key(), func(g *record.RunGroup) bool { groups = append(groups, g); return true })
-	running, ofWorkflows := map[string]int{}, map[string]map[string]*record.Run{}
+	running := map[string]int{}
 	v.RunsDescending(in.key(), "", func(r *record.Run) bool {
 		if isRunRunning(v, r) {
 			running[r.Group]++
 		}
-		if r.Parent != nil && r.Group != "" {
-			if ofWorkflows[r.Group] == nil {
-				ofWorkflows[r.Group] = map[string]*record.Run{}
-			}
-			ofWorkflows[r.Group][r.Id] = r
-		}
 		return true
 	})
-	for name, runs := range ofWorkflows {
-		if v.RunGroup(in.key(), name) == nil {
-			groups = append(groups, rungroup.Tally(in.key(), name, runs).RunGroup)
-		}
-	}
 	slices.SortFunc(groups, func(a, b *record.RunGroup) int {
 		return cmp.Or(cmp.Compare(b.CreatedAt, a.CreatedAt), cmp.Compare(b.Name, a.Name))
 	})
 	all := make([]api.RunGroup, min(len(groups), maxRunGroups))
 	for i := range all {
 		all[i] = runGroupOf(groups[i], running[groups[i].Name])
+		all[i].LiveOnly = groups[i].Partial
 	}
 	return singlePage(all), nil
 }
@@ -73,16 +62,11 @@ func (s runGroupHandlers) list(
 // get returns a group with its first failures.
 func (s runGroupHandlers) get(ctx context.Context, v *engine.View, job, name string) (api.RunGroup, error) {
 	runs := newGroupRuns(job, name)
-	group := rungroup.Group{RunGroup: v.RunGroup(job, name)}
-	if group.RunGroup == nil {
-		if err := runs.readAll(ctx, v, s.History); err != nil {
-			return api.RunGroup{}, err
-		}
-		group = runs.tally()
-	} else {
-		runs.readLive(v)
-		group.Unrepaired = unrepairedRuns(v, job, name)
+	group, err := s.readRunGroup(ctx, v, runs)
+	if err != nil {
+		return api.RunGroup{}, err
 	}
+	runs.readLive(v)
 	out := runGroupOf(group.RunGroup, runs.running(v))
 	ctx, cancel := context.WithTimeout(ctx, detailsTimeout)
 	defer cancel()
@@ -105,12 +89,6 @@ func (s runGroupHandlers) get(ctx context.Context, v *engine.View, job, name str
 		}
 	}
 	return out, nil
-}
-
-// unrepairedRuns returns the failed and cancelled runs that a group's record lists, by ID.
-func unrepairedRuns(v *engine.View, job, group string) (all []*record.UnrepairedRun) {
-	v.UnrepairedRuns(job, group, func(u *record.UnrepairedRun) bool { all = append(all, u); return true })
-	return all
 }
 
 func (s runGroupHandlers) cancel(

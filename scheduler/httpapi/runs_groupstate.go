@@ -14,10 +14,11 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// groupRuns holds the known runs of a group. They only add details to the group's record. A group without one, because
-// it has expired or belongs to a workflow's run, is counted from them.
+// groupRuns holds the known runs of a group. They only add details to the group's record. A group without a complete
+// record is counted from them.
 type groupRuns struct {
 	job, name string
+	since     int64                               // earlier runs belong to an expired group of the same name
 	runs      map[string]*record.Run              // by ID
 	shared    map[string]*record.SharedParameters // that its runs refer to, by ID
 	first     string                              // the lowest ID
@@ -34,6 +35,9 @@ func newGroupRuns(job, name string) *groupRuns {
 }
 
 func (g *groupRuns) add(r *record.Run) {
+	if r.CreatedAt < g.since {
+		return
+	}
 	g.runs[r.Id], g.isBackfill = r, g.isBackfill || r.Instant != 0
 	if g.first == "" || r.Id < g.first {
 		g.first = r.Id
@@ -105,6 +109,29 @@ func (g *groupRuns) readAll(ctx context.Context, v *engine.View, history History
 			g.job, g.name).withKind("not-found")
 	}
 	return nil
+}
+
+// completeRunGroup returns the record of a group, or nil if only its runs tell its result.
+func completeRunGroup(v *engine.View, history History, job, name string) *record.RunGroup {
+	g := v.RunGroup(job, name)
+	if g.GetPartial() && history != nil {
+		return nil
+	}
+	return g
+}
+
+// readRunGroup returns a group with its unrepaired runs. Only if it lacks a complete record, it reads its runs.
+func (s *handlerDeps) readRunGroup(ctx context.Context, v *engine.View, runs *groupRuns) (rungroup.Group, error) {
+	g := rungroup.Group{RunGroup: completeRunGroup(v, s.History, runs.job, runs.name)}
+	if g.RunGroup == nil {
+		err := runs.readAll(ctx, v, s.History)
+		return runs.tally(), err
+	}
+	v.UnrepairedRuns(runs.job, runs.name, func(u *record.UnrepairedRun) bool {
+		g.Unrepaired = append(g.Unrepaired, u)
+		return true
+	})
+	return g, nil
 }
 
 // tally counts the known runs.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -189,7 +190,7 @@ func testRunGroup_IsRevivedFromHistory(t *testing.T) {
 	first := w.finishRun(job, api.NewRun{Group: "b"}, 1)
 	w.finishRun(job, api.NewRun{Group: "b"}, 1)
 	w.finishRun(job, api.NewRun{Group: "b"}, 0)
-	w = w.withoutRunGroup(job, "b", withFailingHistory)
+	w = w.withRunGroup(job, "b", nil, withFailingHistory)
 	w.requireRunCounts(job, "b", api.RunCounts{Total: 3, Succeeded: 1, Failed: 2})
 
 	isDown.Store(true)
@@ -203,10 +204,44 @@ func testRunGroup_IsRevivedFromHistory(t *testing.T) {
 	w.requireRunCounts(job, "b", api.RunCounts{Total: 3, Succeeded: 2, Failed: 1})
 }
 
-// withoutRunGroup restarts a world without the records of a group, as after their expiry.
-func (w *world) withoutRunGroup(job, group string, change ...func(*world)) *world {
+func TestRunGroup_FromBeforeAnUpgradeIsCountedWithHistory(t *testing.T) {
+	bubble.Run(t, testRunGroup_FromBeforeAnUpgradeIsCountedWithHistory)
+}
+func testRunGroup_FromBeforeAnUpgradeIsCountedWithHistory(t *testing.T) {
+	const job = "ci/prod/test"
+	path := filepath.Join(t.TempDir(), "history.db")
+	withSameHistory := func(w *world) { withHistoryAt(w, path) }
+	w := beginWithConfig(t, new(memory.Storage), core.Config{FinishedKeep: 1, History: true}, withSameHistory)
+	w.put(job, batch)
+	w.finishRun(job, api.NewRun{Group: "b"}, 1)
+	last := w.finishRun(job, api.NewRun{Group: "b"}, 0)
+	createdAt := w.engine.View().Run(job, last).CreatedAt
+	migrated := &record.RunGroup{Job: job, Name: "b", Total: 1, Succeeded: 1, Partial: true, CreatedAt: createdAt,
+		EndedAt: createdAt}
+	w = w.withRunGroup(job, "b", migrated, withSameHistory)
+
+	want := api.RunCounts{Total: 2, Succeeded: 1, Failed: 1}
+	w.requireRunCounts(job, "b", want)
+	for g, err := range w.FollowRunGroup(ctx, job, "b") {
+		require.NoError(t, err)
+		require.Equal(t, want, g.Runs)
+	}
+	for _, count := range []int{1, 0} {
+		started, err := w.repeatFailures(job, api.RerunGroup{Group: "b"})
+		require.NoError(t, err)
+		require.Len(t, started, count)
+	}
+}
+
+// withRunGroup restarts a world with another record of a group, or with nil as after its expiry.
+func (w *world) withRunGroup(job, group string, rec *record.RunGroup, change ...func(*world)) *world {
 	w.Helper()
 	entry := &record.Entry{Deletes: []string{record.RunGroupKey(job, group)}}
+	if rec != nil {
+		value, err := proto.Marshal(rec)
+		require.NoError(w, err)
+		entry = &record.Entry{Puts: []*record.Put{{Key: record.RunGroupKey(job, group), Value: value}}}
+	}
 	w.engine.View().UnrepairedRuns(job, group, func(u *record.UnrepairedRun) bool {
 		entry.Deletes = append(entry.Deletes, record.UnrepairedKey(job, group, u.Id))
 		return true

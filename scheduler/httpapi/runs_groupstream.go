@@ -39,8 +39,12 @@ func (s runGroupHandlers) follow(
 	ctx context.Context, v *engine.View, in *followRunGroupInput,
 ) (*huma.StreamResponse, error) {
 	g := &groupStream{groupRuns: newGroupRuns(in.key(), in.Group), history: s.History}
-	if v.RunGroup(g.job, g.name) != nil {
-		_ = g.readHistory(ctx, g.history, detailsTimeout) // events say if runs are missing
+	if rec := completeRunGroup(v, g.history, g.job, g.name); rec != nil {
+		g.since = rec.CreatedAt
+		g.readLive(v)
+		if len(g.ended()) < int(rec.Total)-rec.Unfinished() {
+			_ = g.readHistory(ctx, g.history, detailsTimeout) // events say if runs are missing
+		}
 	} else if err := g.readAll(ctx, v, g.history); err != nil {
 		return nil, err
 	}
@@ -51,7 +55,7 @@ func (s runGroupHandlers) follow(
 
 func (g *groupStream) poll(ctx context.Context, v *engine.View) watchEvent {
 	g.readLive(v)
-	group := v.RunGroup(g.job, g.name)
+	group := completeRunGroup(v, g.history, g.job, g.name)
 	if group == nil {
 		g.resolveVanished(ctx, v)
 		group = g.tally().RunGroup

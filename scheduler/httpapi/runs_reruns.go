@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,7 +19,6 @@ import (
 type rerunReader struct {
 	*chainReader
 	isWorkflow bool
-	archived   map[string]rungroup.Group // groups without a record, by name
 
 	// The reruns in history, of a job that is no workflow. Core knows those in the live state.
 	past      rungroup.Reruns
@@ -28,7 +28,7 @@ type rerunReader struct {
 func (s *handlerDeps) newRerunReader(job JobPath) *rerunReader {
 	v := s.Scheduler.View()
 	return &rerunReader{chainReader: s.newChainReader(v, job.key()), isWorkflow: s.checkWorkflow(v, job) == nil,
-		archived: map[string]rungroup.Group{}, past: rungroup.Reruns{}, pastSince: map[string]int64{}}
+		past: rungroup.Reruns{}, pastSince: map[string]int64{}}
 }
 
 // findRun returns a run from the live state or from history, or nil.
@@ -56,7 +56,7 @@ func (c *rerunReader) prepare(
 	if earlier == nil {
 		return nil, invalidInput(location, id, "is not a run of %s, or it is no longer kept", c.job)
 	}
-	changed := rerun.ChangedInput(run, earlier, c.declaredParameters())
+	changed := rerun.ChangedInput(run, earlier, c.declaredParameters(run.Deploy))
 	if changed == "" {
 		if warnings, err = c.inherit(ctx, location, run, earlier, afterCleanup, budget); err != nil {
 			return nil, err
@@ -67,6 +67,7 @@ func (c *rerunReader) prepare(
 	if err := rerun.Inherit(run, earlier, c.isKept); err != nil {
 		return nil, invalidInput(location, id, "%v", err)
 	}
+	rerun.KeepDefaults(run, c.declaredParameters(run.Deploy))
 	if err := rerun.Detach(run, group); err != nil {
 		return nil, invalidInput(location, id, "%v", err)
 	}
@@ -105,6 +106,8 @@ func (c *rerunReader) inherit(
 		if run.Group != earlier.Group {
 			run.MaxParallel = 0 // the rerun is no longer in the backfill
 		}
+	} else {
+		rerun.KeepDefaults(run, c.declaredParameters(run.Deploy))
 	}
 	if err := budget.Add(*run, tasks); err != nil {
 		return nil, invalidInput(location, id, "%v", err)
@@ -114,8 +117,9 @@ func (c *rerunReader) inherit(
 
 func (c *rerunReader) isKept(deploy uint32) bool { return c.v.Deploy(c.job, deploy) != nil }
 
-func (c *rerunReader) declaredParameters() map[string]api.Parameter {
-	if p := c.specs.Get(c.v.Deploy(c.job, c.v.Job(c.job).GetDeploy())); p != nil {
+// declaredParameters returns the parameters of a deploy; 0 means the newest.
+func (c *rerunReader) declaredParameters(deploy uint32) map[string]api.Parameter {
+	if p := c.specs.Get(c.v.Deploy(c.job, cmp.Or(deploy, c.v.Job(c.job).GetDeploy()))); p != nil {
 		return p.Spec.Parameters
 	}
 	return nil
@@ -151,21 +155,18 @@ func (c *rerunReader) followPastReruns(ctx context.Context, run *core.NewRun) er
 
 // reviveGroups adds the groups to a request whose runs it repeats, and whose records have expired. Otherwise the reruns
 // alone would decide their results.
-func (c *rerunReader) reviveGroups(ctx context.Context, op *core.StartRuns) error {
-	names := map[string]bool{}
-	for i := range op.Runs {
-		run := &op.Runs[i]
-		isInOwnGroup := run.Group != "" && run.Group == run.Replaces.GetGroup()
-		switch {
-		case !isInOwnGroup || c.v.RunGroup(c.job, run.Group) != nil:
-		case run.Replaces.Parent != nil && c.hasUnfinishedWorkflow(run.Replaces):
-			run.Group = "" // the workflow may still add runs, which core does not count
-		default:
+func (s *handlerDeps) reviveGroups(ctx context.Context, op *core.StartRuns) error {
+	v, names := s.Scheduler.View(), map[string]bool{}
+	for _, run := range op.Runs {
+		if run.Group != "" && run.Group == run.Replaces.GetGroup() {
 			names[run.Group] = true
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		g, err := c.group(ctx, name)
+		if v.RunGroup(op.Job, name) != nil || isRetry(ctx, v) {
+			continue
+		}
+		g, err := s.readRunGroup(ctx, v, newGroupRuns(op.Job, name))
 		if err != nil {
 			return err
 		}
@@ -173,9 +174,4 @@ func (c *rerunReader) reviveGroups(ctx context.Context, op *core.StartRuns) erro
 		op.Archived = append(op.Archived, g)
 	}
 	return nil
-}
-
-func (c *rerunReader) hasUnfinishedWorkflow(child *record.Run) bool {
-	w := c.v.Run(child.Parent.Job, child.Parent.Run)
-	return w != nil && !w.State.Terminal()
 }

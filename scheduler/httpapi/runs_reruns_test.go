@@ -72,6 +72,38 @@ func testRerun_OtherInputsMakeANewRun(t *testing.T) {
 	w.requireRunCounts(job, "b", api.RunCounts{Total: 1, Succeeded: 1})
 }
 
+func TestRerun_KeepsChangedDefaults(t *testing.T) { bubble.Run(t, testRerun_KeepsChangedDefaults) }
+func testRerun_KeepsChangedDefaults(t *testing.T) {
+	const job = "ci/prod/test"
+	w := begin(t, withHistory)
+	w.put(job, batch)
+	original := w.finishRun(job, api.NewRun{Group: "b"}, 1)
+	w.put(job, strings.Replace(batch, `"default":"1"}`, `"default":"2"},"only":{"default":"all"}`, 1))
+
+	w.finishRun(job, api.NewRun{RerunOf: original, Parameters: map[string]string{"only": "one"}}, 0)
+	w.requireRunCounts(job, "b", api.RunCounts{Total: 1, Failed: 1})
+	rerun := w.finishRun(job, api.NewRun{RerunOf: original}, 0)
+	require.Equal(t, map[string]string{"n": "1", "only": "all"}, w.engine.View().Run(job, rerun).Parameters)
+	w.requireRunCounts(job, "b", api.RunCounts{Total: 1, Succeeded: 1})
+}
+
+func TestRunGroup_RerunRepeatsNoSuccessOfAnotherGroup(t *testing.T) {
+	bubble.Run(t, testRunGroup_RerunRepeatsNoSuccessOfAnotherGroup)
+}
+func testRunGroup_RerunRepeatsNoSuccessOfAnotherGroup(t *testing.T) {
+	const job = "ci/prod/test"
+	w := begin(t, withHistory)
+	w.put(job, batch)
+	originals := []string{w.finishRun(job, api.NewRun{Group: "b"}, 1), w.finishRun(job, api.NewRun{Group: "b"}, 1)}
+	for status, id := range originals {
+		w.finishRun(job, api.NewRun{RerunOf: id, Group: "other"}, status)
+	}
+	started, err := w.repeatFailures(job, api.RerunGroup{Group: "b"})
+	require.NoError(t, err)
+	require.Len(t, started, 1)
+	require.Equal(t, originals[1], w.engine.View().Run(job, started[0]).RerunOf)
+}
+
 func TestRerun_OfARepeatedRunNeedsAgain(t *testing.T) {
 	bubble.Run(t, testRerun_OfARepeatedRunNeedsAgain)
 }
@@ -129,6 +161,10 @@ func testRunGroup_RerunSkipsLostOutputs(t *testing.T) {
 	w.deliver(w.mesos.update(w.awaitRunning(job, 1)[0].ID, core.MesosFinished, end))
 	require.True(t, read[api.Run](w, "/v1/jobs/"+job+"/runs/"+started.Runs[0]).OutputsLost)
 	cancelled := w.cancelledRun(job, "b")
+	skipping := api.StartRuns{Runs: []api.NewRun{{RerunOf: started.Runs[0]}}, SkipRepeated: true}
+	written, err := w.SubmitRuns(ctx, job, skipping, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Empty(t, written.Runs)
 
 	for _, want := range []struct {
 		lostOutputs bool

@@ -128,11 +128,16 @@ func (c *chainReader) loadRerun(ctx context.Context, w *record.Run, deploy uint3
 			c.job, deploy).withKind("not-found")
 	}
 	tasks, err := c.tasks(ctx, w)
-	request := rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph, DefaultsOf: c.defaultsOf}
+	return rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph, DefaultsOf: c.defaultsOf,
+		SupersededBy: c.supersededBy(w)}, err
+}
+
+// supersededBy returns the ID of a later run that produces the same data as w, or "". It must follow a call of latest.
+func (c *chainReader) supersededBy(w *record.Run) string {
 	if newest := c.newest[c.subjectOf(w)]; newest.isAfter(runOrder{w.CreatedAt, w.Id}) {
-		request.SupersededBy = newest.id
+		return newest.id
 	}
-	return request, err
+	return ""
 }
 
 // defaultsOf returns the default parameters of a deploy of a batch job, or of its newest if that one is not kept.

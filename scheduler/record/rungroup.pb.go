@@ -24,17 +24,19 @@ const (
 )
 
 // RunGroup counts the runs of a job that have the same group: key "rungroup/TEAM/STAGE/NAME/HASH". A rerun counts
-// instead of the run that it repeats. The groups that a workflow gives to its child runs have no record.
+// instead of the run that it repeats.
 type RunGroup struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	CreatedAt     int64                  `protobuf:"varint,3,opt,name=created_at,proto3" json:"created_at,omitempty"` // when its first run was requested
-	EndedAt       int64                  `protobuf:"varint,4,opt,name=ended_at,proto3" json:"ended_at,omitempty"`     // when a run of it last ended
-	Total         uint32                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
-	Succeeded     uint32                 `protobuf:"varint,6,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	Failed        uint32                 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
-	Cancelled     uint32                 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"` // ended in any other state
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Job       string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	CreatedAt int64                  `protobuf:"varint,3,opt,name=created_at,proto3" json:"created_at,omitempty"` // when its first run was requested
+	EndedAt   int64                  `protobuf:"varint,4,opt,name=ended_at,proto3" json:"ended_at,omitempty"`     // when a run of it last ended
+	Total     uint32                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
+	Succeeded uint32                 `protobuf:"varint,6,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Failed    uint32                 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	Cancelled uint32                 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"` // ended in any other state
+	// It began before groups had records. A history may have runs that it does not count, which no migration can read.
+	Partial       bool `protobuf:"varint,9,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,6 +127,13 @@ func (x *RunGroup) GetCancelled() uint32 {
 	return 0
 }
 
+func (x *RunGroup) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 // UnrepairedRun is a run that counts in its group as failed or cancelled: key "unrepaired/TEAM/STAGE/NAME/HASH/ID". Each
 // has its own record, so that the end of a run costs the same in a group of any size.
 type UnrepairedRun struct {
@@ -207,7 +216,7 @@ var File_scheduler_record_rungroup_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_rungroup_proto_rawDesc = "" +
 	"\n" +
-	"\x1fscheduler/record/rungroup.proto\x12\x11perigee.record.v1\x1a\x1ascheduler/record/run.proto\"\xd6\x01\n" +
+	"\x1fscheduler/record/rungroup.proto\x12\x11perigee.record.v1\x1a\x1ascheduler/record/run.proto\"\xf0\x01\n" +
 	"\bRunGroup\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -218,7 +227,8 @@ const file_scheduler_record_rungroup_proto_rawDesc = "" +
 	"\x05total\x18\x05 \x01(\rR\x05total\x12\x1c\n" +
 	"\tsucceeded\x18\x06 \x01(\rR\tsucceeded\x12\x16\n" +
 	"\x06failed\x18\a \x01(\rR\x06failed\x12\x1c\n" +
-	"\tcancelled\x18\b \x01(\rR\tcancelled\"\x9e\x01\n" +
+	"\tcancelled\x18\b \x01(\rR\tcancelled\x12\x18\n" +
+	"\apartial\x18\t \x01(\bR\apartial\"\x9e\x01\n" +
 	"\rUnrepairedRun\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x0e\n" +

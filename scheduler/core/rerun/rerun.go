@@ -59,10 +59,11 @@ func Inherit(run *core.NewRun, earlier *record.Run, isKept func(deploy uint32) b
 func ChangedInput(run *core.NewRun, earlier *record.Run, declared map[string]api.Parameter) string {
 	for _, name := range slices.Sorted(maps.Keys(run.Parameters)) {
 		before, hadValue := earlier.Parameters[name]
-		value := run.Parameters[name]
-		canonical, err := api.Parameter{Type: declared[name].Type}.Check(name, value)
-		isSame := value == before || err == nil && canonical == before
-		if hadValue && !isSame { // a deploy may have added the parameter since
+		p := declared[name]
+		if !hadValue && p.Default != nil { // a deploy has added the parameter since
+			before, hadValue = *p.Default, true
+		}
+		if hadValue && !isSameValue(p, name, run.Parameters[name], before) {
 			return "parameter " + name
 		}
 	}
@@ -72,6 +73,26 @@ func ChangedInput(run *core.NewRun, earlier *record.Run, declared map[string]api
 		}
 	}
 	return ""
+}
+
+func isSameValue(p api.Parameter, name, a, b string) bool {
+	typed := api.Parameter{Type: p.Type}
+	canonicalA, errA := typed.Check(name, a)
+	canonicalB, errB := typed.Check(name, b)
+	return a == b || errA == nil && errB == nil && canonicalA == canonicalB
+}
+
+// KeepDefaults gives a rerun the values that the earlier run had by default, where a deploy has changed or removed that
+// default since. It is not for workflows, which repeat the tasks that such a change concerns.
+func KeepDefaults(run *core.NewRun, declared map[string]api.Parameter) {
+	for name, before := range run.Replaces.Parameters {
+		p, isDeclared := declared[name]
+		_, isGiven := run.Parameters[name]
+		isStillDefault := p.Default != nil && isSameValue(p, name, *p.Default, before)
+		if isDeclared && !isGiven && !isStillDefault {
+			run.Parameters[name] = before
+		}
+	}
 }
 
 // Detach turns a rerun with a changed input into a new run, after Inherit. It keeps the other inputs, but no result of

@@ -20,6 +20,9 @@ func (rs Reruns) Last(r *record.Run) *record.Run {
 	return r
 }
 
+// IsUnsuccessful reports whether a run has ended without success.
+func IsUnsuccessful(r *record.Run) bool { return r.State.Terminal() && r.State != succeeded }
+
 // Repeat says what a request does about a run that already has a rerun.
 type Repeat uint8
 
@@ -43,17 +46,16 @@ const (
 
 // Decide decides about a rerun of the run with an ID. last is the last run in that run's chain.
 func (repeat Repeat) Decide(id string, last *record.Run) Decision {
-	hasEnded := last.State.Terminal()
 	switch {
 	case last.Id == id:
 		return Replace
 	case repeat == RepeatNever:
 		return Skip
-	case hasEnded && last.State != succeeded:
+	case IsUnsuccessful(last):
 		return Replace
 	case repeat != RepeatAlways:
 		return Refuse
-	case hasEnded:
+	case last.State == succeeded:
 		return Replace
 	default:
 		return Join

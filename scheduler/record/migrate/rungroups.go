@@ -24,6 +24,7 @@ func (s *snapshot) recordRunGroups(j *job) {
 			g.Total += uint32(unnamed)
 			g.EndedAt = max(g.EndedAt, set.FailedAt)
 		}
+		g.Partial = true
 		g.CreatedAt = cmp.Or(g.CreatedAt, set.GetCreatedAt(), s.now)
 		if g.Total == 0 {
 			continue
@@ -61,9 +62,7 @@ func (j *job) runsByGroup() map[string]map[string]*record.Run {
 		all = append(all, accepted.Runs...)
 	}
 	for _, r := range all {
-		if r.Parent == nil {
-			runsOf(r.Group)[r.Id] = r
-		}
+		runsOf(r.Group)[r.Id] = r
 	}
 	delete(members, "")
 	return members
