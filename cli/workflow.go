@@ -212,12 +212,16 @@ func workflowItemsCommand(a *app) *cobra.Command {
 }
 
 func workflowMarkCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var request api.TaskValues
+	mark := &cobra.Command{
 		Use: "mark JOB/RUN TASK [NAME=VALUE]…", Short: "Mark a task as succeeded, so that downstream tasks run",
 		Args: cobra.MinimumNArgs(2),
 		Long: `Marks a task as succeeded, for example because you have done its work by hand. Name the values that
 later tasks take from it. If the run has ended, a new one continues from there, and further marks
-apply to that one. Other failed tasks are not retried: mark them too, or rerun.`,
+apply to that one. Other failed tasks are not retried: mark them too, or rerun.
+
+If a teardown or a task with when: ended has run after results that the later tasks need, the
+command fails and names it, until --after-cleanup says keep or repeat.`,
 		Example:           "  perigee workflow mark growth/prod/report/20260105T013000Z extract rows=42",
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -225,12 +229,11 @@ apply to that one. Other failed tasks are not retried: mark them too, or rerun.`
 			if err != nil {
 				return err
 			}
-			values, err := parsePairs("value", "NAME=VALUE", args[2:])
+			request.Values, err = parsePairs("value", "NAME=VALUE", args[2:])
 			if err != nil {
 				return err
 			}
-			w, err := c.SucceedTask(cmd.Context(), t.job, t.rest, args[1], api.TaskValues{Values: values},
-				client.WriteOptions{})
+			w, err := c.SucceedTask(cmd.Context(), t.job, t.rest, args[1], request, client.WriteOptions{})
 			if err != nil {
 				return err
 			}
@@ -245,4 +248,6 @@ apply to that one. Other failed tasks are not retried: mark them too, or rerun.`
 			return printWritten(a.output, w, message, args[1]+" had succeeded already.")
 		}),
 	}
+	addAfterCleanupFlag(mark, &request.AfterCleanup)
+	return mark
 }

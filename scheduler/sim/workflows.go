@@ -214,7 +214,8 @@ func (u *users) rerun(job string) {
 		from = []string{names[u.w.rng.IntN(len(names))]}
 	}
 	graph := flow.NewGraph(spec.Spec)
-	run, _, err := rerun.Workflow{Earlier: r, Tasks: graph.Progress(zone, r, children), Graph: graph, From: from}.Plan()
+	run, _, err := rerun.Workflow{Earlier: r, Tasks: graph.Progress(zone, r, children), Graph: graph, From: from,
+		AfterCleanup: api.AfterCleanupKeep}.Plan()
 	if err != nil {
 		return // nothing would run
 	}

@@ -125,6 +125,9 @@ func (s *scenario) randomTasks(n int) []taskSpec {
 func (s *scenario) randomSpec(tasks int, scheduled bool) (d spec) {
 	d.tasks = s.randomTasks(tasks)
 	d.timeout = pick(s, 0, 0, 0, 433*time.Second, 18433*time.Second)
+	if s.chance(40) {
+		d.afterCleanup = s.randomChoice()
+	}
 	if scheduled {
 		d.schedule = s.randomSchedule()
 		d.overlap = pick(s, "queue", "queue", "allow", "forbid", "replace")
@@ -133,12 +136,16 @@ func (s *scenario) randomSpec(tasks int, scheduled bool) (d spec) {
 	return d
 }
 
-// changeTasks adds, removes or redefines a task, or changes its list.
+// changeTasks adds, removes or redefines a task, changes its list or a parameter, or renames a teardown.
 func (s *scenario) changeTasks(tasks []taskSpec) []taskSpec {
 	tasks = slices.Clone(tasks)
 	switch n := s.rand.IntN(len(tasks)); {
 	case tasks[n].each != nil && s.chance(70):
 		tasks[n].each = s.randomItems(pick(s, 2, 3))
+	case s.chance(15):
+		tasks[n].literal = pick(s, "", "eur", "usd")
+	case last(tasks).isTeardown() && s.chance(40):
+		tasks[len(tasks)-1].name += "x"
 	case s.chance(30):
 		return s.withNewTask(tasks)
 	case len(tasks) > 1 && s.chance(30):
@@ -190,6 +197,9 @@ func (t taskSpec) file() object {
 	if t.when != "" {
 		file["when"] = t.when
 	}
+	if t.literal != "" {
+		parameters["literal"] = object{"value": t.literal}
+	}
 	if t.takes != "" {
 		parameters["in"] = object{"from": t.takes + ".v"}
 	}
@@ -230,6 +240,9 @@ func (j *job) file(d spec) object {
 	if d.timeout > 0 {
 		file["timeout"] = d.timeout.String()
 	}
+	if d.afterCleanup != "" {
+		file["after_cleanup"] = d.afterCleanup
+	}
 	if d.after != nil {
 		file["after"] = []object{{"job": jobPrefix + d.after.name, "interval": d.afterInterval}}
 	}
@@ -237,13 +250,14 @@ func (j *job) file(d spec) object {
 }
 
 func (d spec) String() string {
-	text := fields("timeout", d.timeout, "after", d.afterInterval, "overlap", d.overlap, "missed", d.missed)
+	text := fields("timeout", d.timeout, "after", d.afterInterval, "overlap", d.overlap, "missed", d.missed,
+		"after-cleanup", d.afterCleanup)
 	if d.schedule != nil {
 		text += fmt.Sprintf(" %q %s", d.schedule.cron(), d.schedule.zone)
 	}
 	for _, t := range d.tasks {
 		text += "\n\t" + t.name + ":" + fields("undoes", t.undoes, "needs", t.needs, "when", t.when, "takes", t.takes,
-			"each", t.each, "each", t.eachFrom, "limit", t.limit)
+			"each", t.each, "each", t.eachFrom, "limit", t.limit, "literal", t.literal)
 	}
 	return text
 }
