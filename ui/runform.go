@@ -47,7 +47,11 @@ func (v *visit) runFields() ([]field, error) {
 		fields = append(fields, parameterInput(name, j.Spec.Parameters[name], previous))
 	}
 	fields = append(fields, resourceFields(j.Spec, previous.Resources)...)
-	if previous.EndedAt != nil && j.Spec.Kind != api.KindWorkflow && v.isRerunRefused(previous.ID) {
+	if previous.EndedAt == nil {
+		return fields, nil
+	}
+	fields = append(fields, afterCleanupFields(j.Spec)...)
+	if j.Spec.Kind != api.KindWorkflow && v.isRerunRefused(previous.ID) {
 		fields = append(fields, field{Name: againField, Type: "checkbox",
 			Label: "Repeat it, even if it has a rerun that is unfinished or has succeeded"})
 	}
@@ -110,7 +114,7 @@ func (v *visit) startRun(form url.Values) (note, next string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	run := api.NewRun{Parameters: map[string]string{}, Resources: resources}
+	run := api.NewRun{Parameters: map[string]string{}, Resources: resources, AfterCleanup: afterCleanupOf(form)}
 	if previous.EndedAt != nil {
 		run.RerunOf = previous.ID // with the same variables and priority
 	}
@@ -133,16 +137,18 @@ func rerunGroupAction() *action {
 }
 
 func (v *visit) rerunGroupFields() ([]field, error) {
-	if j, err := v.Job(v.ctx(), v.job()); err == nil && j.Kind == api.KindWorkflow {
-		return afterCleanupFields(j.Spec), nil // its runs have no outputs of their own
+	j, err := v.Job(v.ctx(), v.job())
+	if err != nil {
+		return nil, err
 	}
-	plan, err := v.RerunGroup(v.ctx(), v.job(), api.RerunGroup{Group: v.query("group"), Plan: true},
-		client.WriteOptions{})
+	fields := afterCleanupFields(j.Spec)
+	request := api.RerunGroup{Group: v.query("group"), AfterCleanup: api.AfterCleanupKeep, Plan: true}
+	plan, err := v.RerunGroup(v.ctx(), v.job(), request, client.WriteOptions{})
 	if err != nil || plan.OutputsLost == 0 {
-		return nil, nil // submitting the form reports the error
+		return fields, nil // submitting the form reports the error
 	}
-	return []field{{Name: lostOutputsField, Type: "checkbox", Label: "Also repeat " +
-		english.Count(plan.OutputsLost, "run") + " whose command succeeded, but whose outputs were lost"}}, nil
+	return append(fields, field{Name: lostOutputsField, Type: "checkbox", Label: "Also repeat " +
+		english.Count(plan.OutputsLost, "run") + " whose command succeeded, but whose outputs were lost"}), nil
 }
 
 func (v *visit) rerunGroup(form url.Values) (note, next string, err error) {
