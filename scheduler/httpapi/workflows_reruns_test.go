@@ -161,3 +161,35 @@ func TestRerun_RepeatsTasksWhoseInputsHaveChanged(t *testing.T) {
 		require.Equal(t, map[string]int{"region": 1}, plan.KeptItems, "although the last rerun kept the whole task")
 	})
 }
+
+// failOneRegion runs load → publish, with a task clean that has the given fields. One of the three items of load fails,
+// and so does the task price. It returns the run.
+func (w *world) failOneRegion(clean string) string {
+	w.put(replicaJob, fmt.Sprintf(`{"kind": "workflow", "tasks": {"load": {"each": ["a", "b", "c"], %[1]s},
+		"price": {%[1]s}, "publish": {"needs": ["load", "price"], %[1]s}, "clean": {%[2]s, %[1]s}}}`, work, clean))
+	run := w.startReplicaRun()
+	for i, task := range w.awaitRunning(replicaJob+"--load", 3) {
+		w.end(task.ID, i/2)
+	}
+	w.endReplicaTask("price", 1)
+	w.endReplicaTask("clean", 0)
+	return run
+}
+
+func TestMark_OfATaskWithCleanedItemsNeedsAChoice(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const refusal = "needs the results of load, but clean ran afterwards"
+		w := begin(t)
+		run := replicaJob + "/" + w.failOneRegion(whenEnded)
+		require.Contains(t, w.mustRefuse("workflow", "mark", run, "load"), refusal)
+		require.Contains(t, w.mustRefuse("workflow", "mark", run, "price"), refusal, "load may be marked next")
+		require.Contains(t, w.mustRefuse("workflow", "mark", run, "load", "--after-cleanup", "repeat"),
+			"perigee workflow rerun "+run+" --after-cleanup repeat")
+		require.Len(t, read[api.Page[api.Run]](w, "/v1/jobs/"+replicaJob+"/runs").Items, 1)
+
+		w.mustCLI("", "workflow", "mark", run, "load", "--after-cleanup", "keep")
+		require.Contains(t, w.mustRefuse("workflow", "rerun", run), refusal, "a choice counts for one request")
+		w.mustCLI("", "workflow", "mark", run, "price")
+		w.awaitRunning(replicaJob+"--publish", 1)
+	})
+}

@@ -69,12 +69,18 @@ func (p *planner) cleanedResults(kept []*record.ResolvedTask) (repetitions, erro
 		return nil, nil
 	}
 	results, cleanups := p.doubtfulResults(kept, workers)
-	if len(results) == 0 || choice == api.AfterCleanupRepeat {
+	_, isMarkDoubtful := results[p.Graph.Node(p.Mark.GetTask())]
+	if len(results) == 0 || choice == api.AfterCleanupRepeat && !isMarkDoubtful {
 		return results, nil
 	}
-	return nil, fmt.Errorf("needs the results of %s, but %s ran afterwards and may have deleted them: %s. "+
-		"The field after_cleanup in the workflow's file chooses for all runs",
-		listTasks(results), english.List(cleanups, maxNamedTasks), choices)
+	advice := choices + ". The field after_cleanup in the workflow's file chooses for all runs"
+	if isMarkDoubtful {
+		advice = fmt.Sprintf("if they exist, also for the items of %s that had succeeded, set `after_cleanup` or "+
+			"--after-cleanup to keep. A mark cannot repeat those items, but "+
+			"`perigee workflow rerun %s/%s --after-cleanup repeat` does", p.Mark.Task, p.Earlier.Job, p.Earlier.Id)
+	}
+	return nil, fmt.Errorf("needs the results of %s, but %s ran afterwards and may have deleted them: %s",
+		listTasks(results), english.List(cleanups, maxNamedTasks), advice)
 }
 
 // choices is how a user answers the question.
@@ -125,13 +131,14 @@ func (p *planner) bypassedSetups(kept []*record.ResolvedTask, workers []*flow.No
 }
 
 // doubtfulResults returns the kept tasks that the rerun needs although a cleanup ran after them, and those cleanups.
+// The succeeded items of a task that stays failed count too, since it may be marked next.
 func (p *planner) doubtfulResults(kept []*record.ResolvedTask, workers []*flow.Node) (repetitions, []string) {
 	results, isNamed, neededDespite := repetitions{}, map[string]bool{}, map[string]*flow.NodeSet{}
 	for _, s := range kept {
-		if !p.isReused(s) {
+		n := p.Graph.Node(s.Task)
+		if !p.hasEarlierResults(s) || n.IsTeardown() {
 			continue
 		}
-		n := p.Graph.Node(s.Task)
 		for _, cleanup := range p.cleanupsAfter(p.earlier[s.Task]) {
 			if neededDespite[cleanup] == nil {
 				neededDespite[cleanup] = neededBefore(p.Graph.Node(cleanup), workers)

@@ -256,7 +256,11 @@ func (p *planner) recordHistory(kept []*record.ResolvedTask) {
 
 // hasEarlierResults reports whether a resolved task or some of its items have succeeded before this request.
 func (p *planner) hasEarlierResults(s *record.ResolvedTask) bool {
-	return s.Task != p.Mark.GetTask() && (s.State == record.RunState_RUN_STATE_SUCCEEDED || s.Kept != nil)
+	if s.Task == p.Mark.GetTask() {
+		t := p.earlier[s.Task]
+		return t != nil && t.Task.Each != nil && p.keepItems(t) != nil
+	}
+	return s.State == record.RunState_RUN_STATE_SUCCEEDED || s.Kept != nil
 }
 
 func (p *planner) keepTask(t *flow.Task) *record.ResolvedTask {

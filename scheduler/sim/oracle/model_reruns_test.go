@@ -93,7 +93,7 @@ func (p *rerunPlan) previous(t *task) *task {
 	if p.mark != nil && p.mark.name == t.name {
 		return p.mark
 	}
-	return cmp.Or(p.rerunOf.task(t.name), &task{})
+	return p.unmarked(t)
 }
 
 // findUndone applies the definition of undone tasks to the run that is continued.

@@ -52,9 +52,16 @@ func (p *rerunPlan) earlierInputs(prev *task) inputs {
 }
 
 func (p *rerunPlan) hasEarlierResults(t *task) bool {
+	if p.previous(t) == p.mark {
+		old := p.unmarked(t)
+		return !t.isTeardown() && old.isMapped() && len(old.succeededItems()) > 0 && !p.undoneSetups[t.name]
+	}
 	hasItems := len(t.reusable) > 0 && (t.isMapped() || t.kept)
-	return !t.isTeardown() && p.previous(t) != p.mark && (t.hasSucceeded() || hasItems)
+	return !t.isTeardown() && (t.hasSucceeded() || hasItems)
 }
+
+// unmarked is like previous, but ignores the new mark.
+func (p *rerunPlan) unmarked(t *task) *task { return cmp.Or(p.rerunOf.task(t.name), &task{}) }
 
 // reused returns the tasks on whose earlier results the rerun builds.
 func (p *rerunPlan) reused() []*task {
@@ -141,7 +148,7 @@ func (p *rerunPlan) workers() []*task {
 // isDoubtful reports whether the rerun needs a kept result after which a cleanup has run.
 func (p *rerunPlan) isDoubtful(t *task) bool {
 	workers := p.workers()
-	return some(p.cleanupsAfter(p.previous(t)), func(cleanup string) bool {
+	return some(p.cleanupsAfter(p.unmarked(t)), func(cleanup string) bool {
 		return some(workers, func(w *task) bool {
 			isRetry := w.name == cleanup && !some(workers, func(u *task) bool { return p.isDownstream(w, u) })
 			return (w == t || p.isDownstream(w, t)) && !isRetry && !p.graph.isDownstream(w.name, cleanup)
@@ -154,7 +161,10 @@ func (p *rerunPlan) cleanedResults(choice string) ([]*task, rule) {
 	hidden := filter(p.reused(), func(setup *task) bool {
 		return setup.undoneSetup && some(p.workers(), func(w *task) bool { return p.isUser(w, setup) })
 	})
-	doubtful, either := filter(p.reused(), p.isDoubtful), cmp.Or(choice, p.spec.afterCleanup)
+	doubtful := filter(p.tasks, func(t *task) bool {
+		return !p.onlyTeardowns && p.hasEarlierResults(t) && p.isDoubtful(t)
+	})
+	either := cmp.Or(choice, p.spec.afterCleanup)
 	switch {
 	case len(hidden)+len(doubtful) == 0:
 		return nil, ""
@@ -166,7 +176,7 @@ func (p *rerunPlan) cleanedResults(choice string) ([]*task, rule) {
 		return nil, mustChooseForSetup
 	case either == "keep":
 		return nil, "cleanup: the file keeps the results"
-	case either == "repeat":
+	case either == "repeat" && !some(doubtful, func(t *task) bool { return p.previous(t) == p.mark }):
 		return doubtful, ""
 	}
 	return nil, mustChoose
@@ -175,7 +185,7 @@ func (p *rerunPlan) cleanedResults(choice string) ([]*task, rule) {
 // recordHistory lets kept results remember their inputs, and the last cleanup after them.
 func (p *rerunPlan) recordHistory() {
 	for _, t := range filter(p.tasks, p.hasEarlierResults) {
-		prev := p.previous(t)
+		prev := p.unmarked(t)
 		if !t.marked {
 			t.keptInputs = new(p.earlierInputs(prev))
 		}
