@@ -69,8 +69,9 @@ func (c stayCheck) warnings(j *job, to *class) (warnings []string) {
 	return warnings
 }
 
-// acceptSameRuns reports whether two specs allow runs the same parameters, interval and resources.
+// acceptSameRuns reports whether two specs allow runs the same parameters, interval, resources and tasks.
 func acceptSameRuns(a, b *api.Spec) bool {
 	return a.RunLimits() == b.RunLimits() && a.IsStateful() == b.IsStateful() &&
-		reflect.DeepEqual(a.Parameters, b.Parameters) && (a.Schedule == nil) == (b.Schedule == nil)
+		reflect.DeepEqual(a.Parameters, b.Parameters) && (a.Schedule == nil) == (b.Schedule == nil) &&
+		reflect.DeepEqual(a.Tasks, b.Tasks)
 }

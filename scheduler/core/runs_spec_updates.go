@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -38,7 +39,7 @@ func (r *run) awaitsLaunch() bool {
 func (r *run) followsDeploys() bool { return !r.rec.Pinned && r.workflow == nil }
 
 // useNewest moves a run, with its pending task, to the newest spec. A run stays on its
-// deploy if it was started for that one, or if its parameters or resources do not fit the
+// deploy if it was started for that one, or if its parameters, resources or planned tasks do not fit the
 // new spec, which is then reported.
 func (rn *runs) useNewest(r *run) {
 	from, to := r.job.deploy(r.rec.Deploy), r.job.target()
@@ -83,7 +84,7 @@ func (rn *runs) useNewest(r *run) {
 
 // misfit is why a run cannot use a spec.
 type misfit struct {
-	input   string // "parameters" or "resources"
+	input   string // "parameters", "resources" or "planned tasks"
 	problem api.ProblemField
 }
 
@@ -107,7 +108,22 @@ func (rn *runs) fit(r *run, from, to *class) (binding, *misfit) {
 		return values, &misfit{"parameters",
 			api.ProblemField{Location: field, Message: "comes from the run's interval, which needs a schedule"}}
 	}
-	return values, nil
+	return values, rn.fitPlan(r, from, to, values)
+}
+
+// fitPlan returns why the plan of a workflow's rerun does not hold for another spec, or nil. values are its parameters
+// with that spec.
+func (rn *runs) fitPlan(r *run, from, to *class, values binding) *misfit {
+	if len(r.rec.Resolved) == 0 {
+		return nil
+	}
+	planned := flow.Definition{Graph: from.tasksGraph(), Parameters: r.binding().all()}
+	newest := flow.Definition{Graph: to.tasksGraph(), Parameters: values.all()}
+	rn.charge(len(r.rec.Resolved) + newest.Edges/visitsPerUnit + KeptValuesSize(r.rec.Resolved)/parsedPerUnit)
+	if task, problem := flow.PlanConflict(r.rec, planned, newest); task != "" {
+		return &misfit{"planned tasks", api.ProblemField{Location: task, Message: problem}}
+	}
+	return nil
 }
 
 // keepDeploy reports, once, that a run cannot use the newest spec.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -191,5 +192,53 @@ func TestMark_OfATaskWithCleanedItemsNeedsAChoice(t *testing.T) {
 		require.Contains(t, w.mustRefuse("workflow", "rerun", run), refusal, "a choice counts for one request")
 		w.mustCLI("", "workflow", "mark", run, "price")
 		w.awaitRunning(replicaJob+"--publish", 1)
+	})
+}
+
+func TestRerun_ThatWaitsMovesOnlyIfItsPlanHolds(t *testing.T) {
+	type definition struct{ regions, mode, teardown, name, version string }
+	deploy := func(w *world, d definition) string {
+		return strings.Join(w.put(replicaJob, fmt.Sprintf(`{"kind": "workflow", "schedule": {"cron": "0 3 * * *"},
+			"parameters": {"mode": {"default": %q}, "name": {"default": %q}}, "tasks": {
+			"load": {"each": [%s], "parameters": {"mode": {"from": "parameters.mode"}}, %[4]s}, "create": {%[4]s},
+			%[5]q: {"undoes": ["create"], "parameters": {"name": {"from": "parameters.name"}}, %[4]s},
+			"publish": {"needs": ["load"], "env": {"V": %[6]q}, %[4]s}}}`,
+			d.mode, d.name, d.regions, work, d.teardown, d.version)).Warnings, "; ")
+	}
+	daysAgo := func(n int) string { return time.Now().UTC().AddDate(0, 0, -n).Format(time.DateOnly) }
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		deploy(w, definition{`"a"`, "full", "drop", "old", "1"})
+		w.mustCLI("", "workflow", "backfill", replicaJob, "--from", daysAgo(5), "--to", daysAgo(3))
+		for range 2 {
+			w.endReplicaTask("create", 0)
+			w.endReplicaTask("load", 0)
+			w.endReplicaTask("drop", 1)
+			w.endReplicaTask("publish", 1)
+		}
+		var request api.Rerun
+		for _, r := range read[api.Page[api.Run]](w, "/v1/jobs/"+replicaJob+"/runs").Items {
+			request.Runs = append(request.Runs, r.ID)
+		}
+		reruns, err := w.Rerun(ctx, replicaJob, request, client.WriteOptions{})
+		require.NoError(t, err)
+		waiting := func() api.Run { return read[api.Run](w, "/v1/jobs/"+replicaJob+"/runs/"+reruns.Items[1].New) }
+
+		require.Empty(t, deploy(w, definition{`"a"`, "full", "drop", "old", "2"}))
+		require.EqualValues(t, 2, waiting().Deploy)
+		for d, reason := range map[definition]string{
+			{`"a", "b"`, "full", "drop", "old", "2"}: "load is kept, but would get other parameters or items",
+			{`"a"`, "fast", "drop", "old", "2"}:      "load is kept, but would get other parameters or items",
+			{`"a"`, "full", "remove", "old", "2"}:    "drop has yet to clean up, and would no longer undo",
+			{`"a"`, "full", "drop", "new", "2"}:      "drop has yet to clean up, and would get another value",
+		} {
+			require.Contains(t, deploy(w, d), reason)
+		}
+		for range 2 {
+			w.endReplicaTask("drop", 0)
+			w.endReplicaTask("publish", 0)
+		}
+		require.Equal(t, "succeeded", waiting().State)
+		require.EqualValues(t, 2, waiting().Deploy)
 	})
 }

@@ -98,3 +98,23 @@ func (g *Graph) ResolvedSources(
 		return nil, Skipped
 	}}
 }
+
+// ChangedParameter names a parameter of the workflow that the task takes, and that had another value before. It returns
+// "" if there is none.
+func (n *Node) ChangedParameter(before, after map[string]string) string {
+	var sources []string
+	for _, in := range n.Task.Parameters {
+		sources = append(sources, in.From)
+	}
+	if n.Task.Each != nil {
+		sources = append(sources, n.Task.Each.From)
+	}
+	slices.Sort(sources)
+	for _, from := range sources {
+		origin, name := api.SplitSource(from)
+		if value, hadValue := before[name]; origin == api.FromParameters && hadValue && value != after[name] {
+			return name
+		}
+	}
+	return ""
+}

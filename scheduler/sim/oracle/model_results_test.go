@@ -196,3 +196,24 @@ func (p *rerunPlan) recordHistory() {
 		}
 	}
 }
+
+// breaksPlan reports whether the definition of a waiting rerun contradicts what it keeps, or has yet to clean up.
+func (r *run) breaksPlan(planned spec) bool {
+	wouldRun := r.preview().Tasks
+	for name, t := range r.everyTask {
+		before, isDefined := first(planned.tasks, func(s taskSpec) bool { return s.name == name }), r.task(name) != nil
+		if t.outstanding && !t.marked {
+			if !isDefined || !t.isTeardown() || some(before.undoes, func(s string) bool { return !t.isTeardownOf(s) }) {
+				return true
+			}
+			continue
+		}
+		isKept := isDefined && !t.marked && !r.onlyTeardowns && (t.hasSucceeded() || t.keptInputs != nil)
+		isSame := before.name == name && before.literal == t.literal && before.takes == t.takes &&
+			before.eachFrom == t.eachFrom && slices.Equal(before.each, t.each)
+		if isKept && (!isSame || some(wouldRun, t.takesValueOf)) {
+			return true
+		}
+	}
+	return false
+}

@@ -129,9 +129,15 @@ func (m *model) deploy(j *job, s spec) {
 		m.reschedule(j)
 	}
 	for _, r := range j.runs {
-		if r.state == waiting {
+		if r.state != waiting {
+			continue
+		}
+		planned := r.spec
+		if r.define(s); r.breaksPlan(planned) {
+			m.reach("deploy: leaves a planned rerun")
+			r.define(planned)
+		} else {
 			m.reach("deploy: changes a waiting run")
-			r.define(s)
 		}
 	}
 }
