@@ -323,6 +323,9 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 			rec.MaxParallel, rec.SkipUpstreamWait, rec.Resolved = n.MaxParallel, n.SkipUpstreamWait, n.Settled
 			rec.OutputsLost = n.Replaces.GetOutputsLost() && flow.CarriedFailure(rec) != nil
 			rec.FirstRun, rec.TeardownsOnly = n.FirstRun, n.TeardownsOnly
+			if n.TeardownsOnly { // it keeps earlier defaults, which must not bind the reruns after it
+				rec.Given = n.Replaces.GetGiven()
+			}
 		case api.KindCron:
 			rec.CountsFor = cmp.Or(n.CountsFor, lastDue)
 		case api.KindBatch, api.KindService:

@@ -242,3 +242,31 @@ func TestRerun_ThatWaitsMovesOnlyIfItsPlanHolds(t *testing.T) {
 		require.EqualValues(t, 2, waiting().Deploy)
 	})
 }
+
+func TestRerun_GivesAFailedTeardownItsEarlierParameters(t *testing.T) {
+	deploy := func(w *world, name string) {
+		task := `"parameters": {"name": {"from": "parameters.name"}}, ` + work
+		w.put(replicaJob, fmt.Sprintf(`{"kind": "workflow", "parameters": {"name": {"default": %q}},
+			"tasks": {"create": {%[2]s}, "drop": {"undoes": ["create"], %[2]s}, "test": {%[3]s}}}`, name, task, work))
+	}
+	// end ends a task, and returns the name that it was given.
+	end := func(w *world, name string, code int) string {
+		task := w.awaitRunning(replicaJob+"--"+name, 1)[0]
+		defer w.end(task.ID, code)
+		return read[api.Run](w, "/v1/jobs/"+task.Job+"/runs/"+task.Run).Parameters["name"]
+	}
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		deploy(w, "old")
+		run := replicaJob + "/" + w.runWithTeardown(1)
+		w.endReplicaTask("test", 1)
+		deploy(w, "new")
+		require.Contains(t, w.mustRefuse("workflow", "rerun", run), "perigee workflow rerun "+run+" --task drop")
+		for _, code := range []int{1, 0} {
+			w.mustCLI("", "workflow", "rerun", run, "--task", "drop")
+			require.Equal(t, "old", end(w, "drop", code))
+		}
+		w.mustCLI("", "workflow", "rerun", run)
+		require.Equal(t, "new", end(w, "create", 0))
+	})
+}

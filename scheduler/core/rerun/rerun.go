@@ -83,7 +83,7 @@ func isSameValue(p api.Parameter, name, a, b string) bool {
 }
 
 // KeepDefaults gives a rerun the values that the earlier run had by default, where a deploy has changed or removed that
-// default since. It is not for workflows, which repeat the tasks that such a change concerns.
+// default since. A workflow needs it only to retry teardowns: otherwise it repeats the tasks that a change concerns.
 func KeepDefaults(run *core.NewRun, declared map[string]api.Parameter) {
 	for name, before := range run.Replaces.Parameters {
 		p, isDeclared := declared[name]

@@ -187,9 +187,13 @@ func (p *planner) checkTeardownValues(kept []*record.ResolvedTask) error {
 	for _, s := range kept {
 		stays[s.Task] = s.State.Terminal()
 	}
+	parameters, _ := p.Graph.Spec.BindParameters(p.Parameters) // core reports the problems
 	for _, n := range p.Graph.Teardowns {
 		if stays[n.Name] || !p.isDue(n) {
 			continue
+		}
+		if name := n.ChangedParameter(p.Earlier.Parameters, parameters); name != "" {
+			return p.uncleanedError(n, "the parameter "+name+" that it takes has another default now")
 		}
 		for _, source := range n.Needs {
 			t := p.earlier[source.Name]
@@ -197,13 +201,17 @@ func (p *planner) checkTeardownValues(kept []*record.ResolvedTask) error {
 				continue
 			}
 			if len(t.WrittenValues().Only(source.ValuesTakenBy(n))) > 0 {
-				return fmt.Errorf("is not cleaned up: its teardown %s did not succeed, and repeating %s would replace "+
-					"the values that it takes. First retry it with `perigee workflow rerun %s/%s --task %[1]s`, "+
-					"or clean up by hand and mark it", n.Name, source.Name, p.Earlier.Job, p.Earlier.Id)
+				return p.uncleanedError(n, "repeating "+source.Name+" would replace the values that it takes")
 			}
 		}
 	}
 	return nil
+}
+
+func (p *planner) uncleanedError(teardown *flow.Node, danger string) error {
+	return fmt.Errorf("is not cleaned up: its teardown %s did not succeed, and %s. "+
+		"First retry it with `perigee workflow rerun %s/%s --task %[1]s`, or clean up by hand and mark it",
+		teardown.Name, danger, p.Earlier.Job, p.Earlier.Id)
 }
 
 // CanMarkTeardown reports whether a rerun can record the mark of a teardown that has failed in the earlier run's chain.

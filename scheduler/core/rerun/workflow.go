@@ -158,11 +158,16 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 				fmt.Errorf("would skip %s: repeat it from the upstream task that decides that", name)
 		}
 	}
-	return core.NewRun{Parameters: w.Parameters, Group: earlier.Group,
+	run := core.NewRun{Parameters: maps.Clone(w.Parameters), Group: earlier.Group,
 		RerunOf: earlier.Id, Replaces: earlier, Flow: core.Flow{
 			Instant: earlier.Instant, Since: earlier.Since, Zone: earlier.Zone, MaxParallel: earlier.MaxParallel,
 			SkipUpstreamWait: earlier.SkipUpstreamWait, Settled: kept,
-			FirstRun: cmp.Or(earlier.FirstRun, earlier.Id), TeardownsOnly: w.isTeardownsOnly()}}, preview, nil
+			FirstRun: cmp.Or(earlier.FirstRun, earlier.Id), TeardownsOnly: w.isTeardownsOnly()}}
+	isOutstanding := func(s *record.ResolvedTask) bool { return s.Cleanup == flow.Outstanding }
+	if run.TeardownsOnly && slices.ContainsFunc(kept, isOutstanding) {
+		KeepDefaults(&run, w.Graph.Spec.Parameters)
+	}
+	return run, preview, nil
 }
 
 // keptTasks returns the tasks and items that do not run again. It follows the table in
