@@ -128,7 +128,7 @@ func (c *chainReader) loadRerun(ctx context.Context, w *record.Run, deploy uint3
 			c.job, deploy).withKind("not-found")
 	}
 	tasks, err := c.tasks(ctx, w)
-	return rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph, DefaultsOf: c.defaultsOf,
+	return rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph, DefaultsOf: c.defaultsOf, Resolve: c.v.Resolve,
 		SupersededBy: c.supersededBy(w)}, err
 }
 
@@ -140,16 +140,16 @@ func (c *chainReader) supersededBy(w *record.Run) string {
 	return ""
 }
 
-// defaultsOf returns the default parameters of a deploy of a batch job, or of its newest if that one is not kept.
-func (c *chainReader) defaultsOf(job string, deploy uint32) map[string]string {
-	p := c.specs.Get(cmp.Or(c.v.Deploy(job, deploy), c.v.Deploy(job, c.v.Job(job).GetDeploy())))
+// defaultsOf returns the default parameters of a batch job, in the form in which a run records them.
+func (c *chainReader) defaultsOf(job string) map[string]string {
+	p := c.specs.Get(c.v.Deploy(job, c.v.Job(job).GetDeploy()))
 	if p == nil {
 		return nil
 	}
 	defaults := map[string]string{}
 	for name, parameter := range p.Spec.Parameters {
 		if parameter.Default != nil {
-			defaults[name] = *parameter.Default
+			defaults[name], _ = parameter.Check(name, *parameter.Default) // the deploy has checked it
 		}
 	}
 	return defaults

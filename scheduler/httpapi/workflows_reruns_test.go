@@ -270,3 +270,28 @@ func TestRerun_GivesAFailedTeardownItsEarlierParameters(t *testing.T) {
 		require.Equal(t, "new", end(w, "create", 0))
 	})
 }
+
+func TestRerun_NoticesAChangedDefaultAfterItsDeployHasExpired(t *testing.T) {
+	const loader = "data/prod/loader"
+	deploy := func(w *world, version int, format string) {
+		w.put(loader, fmt.Sprintf(`{"kind": "batch", "env": {"V": "%d"}, "parameters": {"format": {"default": %q},
+			"region": {"default": "all"}, "header": {"default": %q}}, %s}`,
+			version, format, strings.Repeat("long enough to be shared ", 100), work))
+	}
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		deploy(w, 0, "csv")
+		w.put(replicaJob, fmt.Sprintf(`{"kind": "workflow", "tasks": {"publish": {"needs": ["load"], %s},
+			"load": {"run": %q, "each": ["a"], "parameters": {"region": {"from": "item"}}}}}`, work, loader))
+		run := w.startReplicaRun()
+		w.end(w.awaitRunning(loader, 1)[0].ID, 0)
+		w.endReplicaTask("publish", 1)
+		for version := 1; w.engine.View().Deploy(loader, 1) != nil; version++ {
+			require.Less(t, version, 200, "the first deploy never expires")
+			deploy(w, version, "tsv")
+		}
+		require.Equal(t, []string{"load", "publish"}, w.planRerun(run, "").Tasks)
+		deploy(w, 0, "csv")
+		require.Equal(t, []string{"publish"}, w.planRerun(run, "").Tasks)
+	})
+}

@@ -30,7 +30,7 @@ func (p *planner) changedTasks(kept []*record.ResolvedTask, runs []*flow.Node) r
 			continue
 		}
 		getsNewValue := func(source *flow.Node) bool { return willRun[source] && n.ReadsValuesOf(source) }
-		before, now := p.inputsOf(p.earlier[s.Task]), sources.Inputs(n.Task, p.defaultsOf(n, 0))
+		before, now := p.inputsOf(p.earlier[s.Task]), sources.Inputs(n.Task, p.defaultsOf(n))
 		switch {
 		case before.Parameters != now.Parameters, slices.ContainsFunc(n.Needs, getsNewValue):
 			changed[n] = allItems
@@ -47,11 +47,20 @@ func (p *planner) isReused(s *record.ResolvedTask) bool {
 	return p.hasEarlierResults(s) && s.State != record.RunState_RUN_STATE_FAILED && !p.Graph.Node(s.Task).IsTeardown()
 }
 
-func (p *planner) defaultsOf(n *flow.Node, deploy uint32) map[string]string {
+func (p *planner) defaultsOf(n *flow.Node) map[string]string {
 	if n.Task.Run == "" || p.DefaultsOf == nil {
 		return nil
 	}
-	return p.DefaultsOf(n.Task.Run, deploy)
+	return p.DefaultsOf(n.Task.Run)
+}
+
+// earlierDefaults returns the defaults with which a task ran another job. Its child run has recorded them, among the
+// parameters that the task overrides, and outlasts that job's deploy.
+func (p *planner) earlierDefaults(t *flow.Task) map[string]string {
+	if t.Task.Run == "" || len(t.Runs) == 0 || p.DefaultsOf == nil {
+		return p.defaultsOf(t.Node)
+	}
+	return p.Resolve(t.Runs[0]).Parameters
 }
 
 // inputsOf returns the inputs with which a task of the earlier run, or its succeeded items, ran.
@@ -64,11 +73,7 @@ func (p *planner) inputsOf(t *flow.Task) *record.Inputs {
 	if p.inputs[t.Name] != nil {
 		return p.inputs[t.Name]
 	}
-	var deploy uint32
-	if len(t.Runs) > 0 {
-		deploy = t.Runs[0].Deploy
-	}
-	inputs := t.Sources.Inputs(t.Task, p.defaultsOf(t.Node, deploy))
+	inputs := t.Sources.Inputs(t.Task, p.earlierDefaults(t))
 	isKept := func(item flow.Item) bool { return item.Kept }
 	if recorded != nil && recorded.Parameters != inputs.Parameters && slices.ContainsFunc(t.Items(), isKept) {
 		inputs.Parameters = 0 // a deploy or a mark came after the earlier run was planned

@@ -43,8 +43,10 @@ type Workflow struct {
 	Parameters map[string]string
 	// AfterCleanup is the request's choice for results that a cleanup may have deleted; "" if it makes none.
 	AfterCleanup api.AfterCleanup
-	// DefaultsOf returns the default parameters of a batch job that a task runs. Deploy 0 is the newest. It may be nil.
-	DefaultsOf func(job string, deploy uint32) map[string]string
+	// DefaultsOf returns the default parameters of a batch job that a task runs. It may be nil.
+	DefaultsOf func(job string) map[string]string
+	// Resolve returns a child run with all its parameters. It is needed with DefaultsOf.
+	Resolve func(*record.Run) *record.Run
 }
 
 // planner decides which tasks a rerun keeps.
