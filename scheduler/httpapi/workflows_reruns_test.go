@@ -295,3 +295,17 @@ func TestRerun_NoticesAChangedDefaultAfterItsDeployHasExpired(t *testing.T) {
 		require.Equal(t, []string{"publish"}, w.planRerun(run, "").Tasks)
 	})
 }
+
+func TestRerun_WarnsOfAFailureHandlerAfterKeptResults(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		run := w.failOneRegion(`"needs": ["load"], "when": "failed"`)
+		warnings := w.planRerun(run, "").Warnings
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0], "clean ran after load, and may have deleted results")
+		require.Empty(t, w.planRerun(run, api.AfterCleanupKeep).Warnings)
+
+		run = w.failOneRegion(`"needs": ["price"], "when": "failed"`)
+		require.Empty(t, w.planRerun(run, "").Warnings, "nothing upstream of it is kept")
+	})
+}

@@ -164,3 +164,33 @@ func neededBefore(cleanup *flow.Node, workers []*flow.Node) *flow.NodeSet {
 	}
 	return needed
 }
+
+// rollbackWarnings warns of the tasks with when: failed that have run after results that the rerun reuses.
+func (p *planner) rollbackWarnings(kept []*record.ResolvedTask) []string {
+	if p.isTeardownsOnly() || p.AfterCleanup == api.AfterCleanupKeep {
+		return nil
+	}
+	var handlers []string
+	followed := &flow.NodeSet{}
+	reused := slices.DeleteFunc(slices.Clone(kept), func(s *record.ResolvedTask) bool { return !p.isReused(s) })
+	for _, t := range p.Tasks {
+		isUpstream := func(s *record.ResolvedTask) bool { return t.IsDownstreamOf(p.earlier[s.Task].Node) }
+		hasRunAsHandler := t.Task.When == api.WhenFailed && len(t.Runs) > 0 && !p.Graph.Node(t.Name).IsTeardown()
+		if hasRunAsHandler && slices.ContainsFunc(reused, isUpstream) {
+			handlers = append(handlers, t.Name)
+			followed.AddWithUpstream(t.Node)
+		}
+	}
+	var results []string
+	for _, s := range reused {
+		if followed.Has(p.earlier[s.Task].Node) && !slices.Contains(handlers, s.Task) {
+			results = append(results, s.Task)
+		}
+	}
+	if len(results) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s ran after %s, and may have deleted results that the rerun keeps: "+
+		"a rerun with --task repeats them",
+		english.List(handlers, maxNamedTasks), english.List(results, maxNamedTasks))}
+}

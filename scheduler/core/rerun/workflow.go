@@ -153,7 +153,7 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 		}
 	}
 	preview := p.preview(kept)
-	preview.Warnings = append(preview.Warnings, w.intervalWarnings(preview.Tasks)...)
+	preview.Warnings = slices.Concat(preview.Warnings, p.rollbackWarnings(kept), w.intervalWarnings(preview.Tasks))
 	for _, name := range w.From {
 		if slices.Contains(preview.Skips, name) {
 			return core.NewRun{}, api.Rerunning{},
