@@ -197,11 +197,24 @@ func (b *restoreWriter) endTask(t *record.Task, message string) {
 	b.emit(taskEvent(ended, "task.killed", message, ""))
 }
 
-const restoredReason = "stopped by a restore, since its teardowns may have run after the backup: rerun it"
+const restoredReason = "stopped by a restore, since its cleanup may have run after the backup: rerun it"
 
 // HasUnfinishedTeardown reports whether a run is an active run of a workflow, and has a teardown that has not ended.
 // d is its deploy, and may be nil.
 func HasUnfinishedTeardown(w *record.Run, d *record.Deploy) bool {
+	return hasUnfinishedTask(w, d, func(_ *api.Spec, t *api.WorkflowTask) bool { return t.IsTeardown() })
+}
+
+// HasUnfinishedCleanup is like HasUnfinishedTeardown, and also counts a task with when: ended, unless the workflow says
+// that those delete nothing.
+func HasUnfinishedCleanup(w *record.Run, d *record.Deploy) bool {
+	return hasUnfinishedTask(w, d, func(spec *api.Spec, t *api.WorkflowTask) bool {
+		mayDelete := t.When == api.WhenEnded && spec.AfterCleanup != api.AfterCleanupKeep
+		return t.IsTeardown() || mayDelete
+	})
+}
+
+func hasUnfinishedTask(w *record.Run, d *record.Deploy, matches func(*api.Spec, *api.WorkflowTask) bool) bool {
 	if w.State != runActive || w.Progress == nil {
 		return false
 	}
@@ -214,23 +227,23 @@ func HasUnfinishedTeardown(w *record.Run, d *record.Deploy) bool {
 		hasEnded[int(o.Task)] = flow.State(o.State).Ended()
 	}
 	for rank, name := range slices.Sorted(maps.Keys(spec.Tasks)) {
-		if spec.Tasks[name].IsTeardown() && !hasEnded[rank] {
+		if matches(spec, spec.Tasks[name]) && !hasEnded[rank] {
 			return true
 		}
 	}
 	return false
 }
 
-// cancelWorkflows cancels the runs with unfinished teardowns. The lost incarnation may have run those, and then the
-// results of the runs' tasks are gone. The first leader stops the tasks, and runs the teardowns.
+// cancelWorkflows cancels the runs with unfinished cleanups. The lost incarnation may have run those, and then the
+// results of the runs' tasks are gone. The first leader stops the tasks, and runs the cleanups.
 func (b *restoreWriter) cancelWorkflows(runs map[string]*record.Run, deploys map[string]*record.Deploy) {
 	for _, key := range slices.Sorted(maps.Keys(runs)) {
 		w := runs[key]
 		d := deploys[record.DeployKey(w.Job, w.Deploy)]
-		if w.IsStopping() || !HasUnfinishedTeardown(w, d) {
+		if w.IsStopping() || !HasUnfinishedCleanup(w, d) {
 			continue
 		}
-		spec, _ := api.ParseSpec(d.Spec) // HasUnfinishedTeardown has parsed it
+		spec, _ := api.ParseSpec(d.Spec) // HasUnfinishedCleanup has parsed it
 		next := proto.CloneOf(w)
 		next.Stop, next.Reason = flow.StopRestored, restoredReason
 		next.Resolved = flow.NewGraph(spec).WithTeardownsOutstanding(w)

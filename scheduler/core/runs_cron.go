@@ -202,8 +202,11 @@ func (rn *runs) decideCron(j *job) {
 	}
 	late, due := instants[:len(instants)-onTime], instants[len(instants)-onTime:]
 	cause := missedInOutage
-	if len(late) > 0 && late[len(late)-1] <= rn.restoredAt() {
+	switch {
+	case len(late) > 0 && late[len(late)-1] <= rn.restoredAt():
 		cause = missedInRestore
+	case len(due) > 0:
+		cause = missedBeforeDueRun
 	}
 	rn.decideMissed(j, late, more, cause)
 	for _, instant := range due {

@@ -15,6 +15,7 @@ const (
 	missedInOutage missCause = iota
 	missedInPause
 	missedInRestore
+	missedBeforeDueRun // in an outage that has ended in time for a later instant
 )
 
 // missedPolicy returns what a scheduled job does about instants that it has missed.
@@ -25,6 +26,11 @@ func (j *job) missedPolicy(cause missCause) api.Missed {
 		return s.MissedAfterPause(j.kind())
 	case missedInRestore:
 		return s.MissedAfterRestore()
+	case missedBeforeDueRun:
+		if j.kind() == api.KindCron && !s.HasMissedPolicy() { // a late run would displace the one that is on time
+			return api.MissedSkip
+		}
+		return s.MissedAfterOutage(j.kind())
 	default:
 		return s.MissedAfterOutage(j.kind())
 	}
@@ -121,7 +127,7 @@ func (rn *runs) recordMissed(j *job, missed []int64, before int, cause missCause
 	state, reason := runMissed, missReason(cause, n, before == cron.MoreCap)
 	switch {
 	case j.kind() == api.KindWorkflow:
-		rec.Since = j.cron.Before(j.rec.DecidedThrough + 1)
+		rec.Since = j.cron.Before(min(j.rec.DecidedThrough+1, missed[0]))
 		if cause == missedInPause {
 			reason = "the workflow was paused"
 		}

@@ -34,7 +34,6 @@ type runGroupID struct{ job, name string }
 // runGroup is the runs of a job that have the same group.
 type runGroup struct {
 	entry[*record.RunGroup]
-	key        string
 	unrepaired map[string]*record.UnrepairedRun // by ID
 	ended      *list.Element                    // in runGroups.ended; nil while it has unfinished runs
 	dropping   []string                         // unrepaired runs that pruneRunGroups has yet to unlist
@@ -62,7 +61,7 @@ func (gs *runGroups) add(rec *record.RunGroup) *runGroup {
 	if gs.byID == nil {
 		gs.byID = map[runGroupID]*runGroup{}
 	}
-	g := &runGroup{entry: entryOf(rec), key: record.RunGroupKey(rec.Job, rec.Name)}
+	g := &runGroup{entry: entryOf(rec)}
 	gs.byID[runGroupID{rec.Job, rec.Name}] = g
 	gs.reindex(g)
 	return g
@@ -109,12 +108,14 @@ func (g *runGroup) counts(r *record.Run) bool {
 }
 
 func (s *state) editRunGroup(g *runGroup) *record.RunGroup {
-	return change(&s.ledger, &g.entry, proto.CloneOf, func(*record.RunGroup) string { return g.key })
+	return change(&s.ledger, &g.entry, proto.CloneOf, func(rec *record.RunGroup) string {
+		return record.RunGroupKey(rec.Job, rec.Name)
+	})
 }
 
 func (s *state) createRunGroup(rec *record.RunGroup) *runGroup {
 	g := s.runGroups.add(rec)
-	create(&s.ledger, &g.entry, g.key)
+	create(&s.ledger, &g.entry, record.RunGroupKey(rec.Job, rec.Name))
 	return g
 }
 

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
@@ -24,7 +26,11 @@ func (s *state) scheduleWarnings(j *job, spec *api.Spec) []string {
 	if err != nil {
 		return nil // admission rejects the schedule
 	}
-	return timeline.ChangeWarnings(j.rec.Key)
+	warnings := timeline.ChangeWarnings(j.rec.Key)
+	if _, added := timeline.Fill(); len(added) > 0 && j.rec.Paused {
+		warnings[0] += "; the workflow is paused, so they count as missed"
+	}
+	return warnings
 }
 
 // fillLostDates gives each date that a workflow's change of schedule would leave out an interval, and starts the runs
@@ -36,10 +42,13 @@ func (rn *runs) fillLostDates(j *job) {
 	}
 	rn.charge(len(added) * unitsPerInstant)
 	rn.setTimeline(j, filled)
-	for _, instant := range added {
-		if instant <= j.rec.DecidedThrough {
-			rn.startLate(j, instant)
-		}
+	past := slices.DeleteFunc(slices.Clone(added), func(instant int64) bool { return instant > j.rec.DecidedThrough })
+	if j.rec.Paused {
+		rn.decideMissed(j, past, 0, missedInPause)
+		return
+	}
+	for _, instant := range past {
+		rn.startLate(j, instant)
 	}
 }
 

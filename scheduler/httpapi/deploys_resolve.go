@@ -10,7 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/verify/buckets"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
@@ -63,12 +62,6 @@ func (s *handlerDeps) resolveGroup(
 		}
 	}
 	return jobs, make([][]string, len(specs)), nil
-}
-
-// isRetry reports whether core has a stored response for the request, which then needs no lookups.
-func isRetry(ctx context.Context, v *engine.View) bool {
-	in, isWrite := ctx.Value(writeRequestKey{}).(*writeRequest)
-	return isWrite && in.key != "" && v.StoredReply(record.ScopedKey(in.keyOwner, in.key)) != nil
 }
 
 // inSpec moves the locations of a spec's errors from body to body.spec.

@@ -24,6 +24,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Maximum sizes of bodies, in bytes. The canonical form of a spec has at most 128 KiB; the body may be
@@ -216,4 +218,10 @@ func (m *Match) Resolve(huma.Context) []error {
 type JobChange struct {
 	JobPath
 	Match
+}
+
+// isRetry reports whether core has a stored response for the request, which then needs no lookups.
+func isRetry(ctx context.Context, v *engine.View) bool {
+	in, isWrite := ctx.Value(writeRequestKey{}).(*writeRequest)
+	return isWrite && in.key != "" && v.StoredReply(record.ScopedKey(in.keyOwner, in.key)) != nil
 }

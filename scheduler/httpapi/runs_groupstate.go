@@ -75,6 +75,9 @@ func (g *groupRuns) readLive(v *engine.View) {
 // detailsTimeout is how long a response waits for each query of history that only adds details.
 const detailsTimeout = 2 * time.Second
 
+// historyPageTimeout is the same for a query that the response depends on.
+const historyPageTimeout = 30 * time.Second
+
 // readHistory adds the group's runs from history, which may be nil. timeout applies to each page.
 func (g *groupRuns) readHistory(ctx context.Context, history History, timeout time.Duration) error {
 	filter := api.HistoryFilter{Job: g.job, Group: g.name, Limit: 1000}
@@ -100,7 +103,7 @@ func (g *groupRuns) readHistory(ctx context.Context, history History, timeout ti
 
 // readAll reads the runs of a group that has no record. It fails unless that gives all that are kept.
 func (g *groupRuns) readAll(ctx context.Context, v *engine.View, history History) error {
-	if err := g.readHistory(ctx, history, commitTimeout); err != nil {
+	if err := g.readHistory(ctx, history, historyPageTimeout); err != nil {
 		return historyProblem(err)
 	}
 	g.readLive(v)

@@ -107,10 +107,12 @@ func (t *Timeline) latestLoss() *Loss {
 }
 
 // Fill returns a timeline in which the latest change of schedule loses no date, up to MaxFilledDates, and the instants
-// that it has added for that. There must be a change.
+// that it has added for that. There must be a change. It adds none if the job had no schedule before it, since a user
+// had then switched the job off.
 func (t *Timeline) Fill() (filled *Timeline, added []int64) {
 	l := t.latestLoss()
-	if l == nil {
+	wasSwitchedOff := t.eras[len(t.eras)-2].schedule == nil
+	if l == nil || wasSwitchedOff {
 		return t, nil
 	}
 	first := max(0, len(l.due)-MaxFilledDates)
@@ -156,6 +158,9 @@ func (t *Timeline) ChangeWarnings(job string) (warnings []string) {
 	}
 	filled, added := t.Fill()
 	if len(added) == 0 {
+		if l := t.latestLoss(); l != nil {
+			return []string{l.Warning(job)}
+		}
 		return nil
 	}
 	dates := make([]time.Time, len(added))

@@ -151,9 +151,9 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	if isInProgress(latest) {
 		f.Deploying = latest
 	}
-	var blocked *record.Run
+	var blocked, replaced *record.Run
 	if f.Kind == api.KindWorkflow {
-		blocked = f.countRuns(v, r.Key)
+		blocked, replaced = f.countRuns(v, r.Key)
 	}
 	f.State = jobState(r, latest, f)
 	f.Latest, f.Quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
@@ -164,6 +164,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	if f.Kind == api.KindCron {
 		f.runProblems = append(f.runProblems, s.hungRunProblems(v, r, oldest)...)
 	}
+	f.runProblems = append(f.runProblems, s.hungCleanupProblems(v, r, replaced)...)
 	if memo != nil {
 		memo.Store(f)
 	}
@@ -184,12 +185,16 @@ func (f *Facts) addInstances(v *engine.View, d *service.Description) {
 	}
 }
 
-// countRuns counts the unfinished runs of a workflow, and returns the oldest blocked one, or nil.
-func (f *Facts) countRuns(v *engine.View, job string) (blocked *record.Run) {
+// countRuns counts the unfinished runs of a workflow, and returns the oldest that is blocked, and the oldest that is
+// active although it was replaced. Both may be nil.
+func (f *Facts) countRuns(v *engine.View, job string) (blocked, replaced *record.Run) {
 	v.RunsDescending(job, "", func(r *record.Run) bool {
 		switch r.State {
 		case record.RunState_RUN_STATE_ACTIVE:
 			f.Active++
+			if r.Stop == record.RunStop_RUN_STOP_REPLACED {
+				replaced = r
+			}
 		case record.RunState_RUN_STATE_WAITING:
 			f.Waiting++
 			if r.Blocked {
@@ -199,7 +204,7 @@ func (f *Facts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 		}
 		return true
 	})
-	return blocked
+	return blocked, replaced
 }
 
 // countTasks counts the live tasks of a job, and calls visit for each. It leaves the counts of instances zero.

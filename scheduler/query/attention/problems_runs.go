@@ -47,6 +47,31 @@ func (s *Finder) hungRunProblems(v *engine.View, r *record.Job, oldest *record.T
 		}}}
 }
 
+// hungCleanupProblems reports a replaced run of a workflow whose teardowns or tasks with when: ended have outlasted the
+// run that replaced it, so that no run begins. replaced may be nil.
+func (s *Finder) hungCleanupProblems(v *engine.View, r *record.Job, replaced *record.Run) []api.Attention {
+	if replaced == nil || r.Paused {
+		return nil
+	}
+	current := s.Specs.Get(v.Deploy(r.Key, r.Deploy))
+	if current == nil || current.Schedule == nil {
+		return nil
+	}
+	replacedAt := current.Schedule.Next(millis(replaced.CreatedAt))
+	due := current.Schedule.Next(replacedAt)
+	if replacedAt.IsZero() || due.IsZero() || due.Unix() > r.DecidedThrough {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionRunMissed, Run: replaced.Id, At: second(due.Unix()),
+		Message: "scheduled runs do not start: a replaced run is still cleaning up",
+		Diagnosis: api.Diagnosis{
+			Cause:       "Run `" + replaced.Id + "` was replaced, but its cleanup has not ended.",
+			Consequence: "Scheduled runs do not start.",
+			NextStep:    "Cancel the run if its cleanup hangs, and give that task a `timeout`.",
+			Command:     workflowCommand(r.Key, replaced.Id),
+		}}}
+}
+
 // runProblems returns the unresolved failures that core has recorded for a job, newest first. blocked may be nil.
 func runProblems(v *engine.View, r *record.Job, kind api.Kind, blocked *record.Run) (all []api.Attention) {
 	for _, set := range slices.Backward(r.Results.GetFailures()) {

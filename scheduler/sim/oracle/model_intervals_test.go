@@ -58,7 +58,12 @@ func (m *model) reschedule(j *job) {
 		added = dueOnLostDates(due, last(past), future[0])
 	}
 	j.due = slices.Concat(past, added, future)
-	for _, i := range j.endingWithin(last(past), j.decided) {
+	lost := j.endingWithin(last(past), j.decided)
+	if n := len(lost) - j.maxCaughtUp(); j.paused && n > 0 {
+		j.addRecord(interval{lost[0].start, lost[n-1].end}, missed)
+		lost = lost[n:]
+	}
+	for _, i := range lost {
 		m.reach("schedule: a lost date gets a run")
 		j.add(j.newRun(i))
 	}
@@ -129,7 +134,11 @@ func (m *model) catchUp(j *job) {
 	j.decided, j.postponedFor = m.now, 0
 	isLate := func(i interval) bool { return j.paused || noticed.Sub(i.end) > time.Minute }
 	late := len(filter(due, isLate))
-	if n := late - j.maxCaughtUp(); n > 0 {
+	caughtUp := j.maxCaughtUp()
+	if hasTimelyRun := late < len(due); j.isCron && j.spec.missed == "" && hasTimelyRun {
+		caughtUp = 0
+	}
+	if n := late - caughtUp; n > 0 {
 		m.reachIf(j.paused, "missed: in a pause")
 		m.reachIf(n > 1, "missed: spans intervals")
 		j.addRecord(interval{due[0].start, due[n-1].end}, missed)

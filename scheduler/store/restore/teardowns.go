@@ -10,10 +10,10 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
 )
 
-// runsBeforeTeardowns returns the active runs of workflows that have yet to finish a teardown.
-func runsBeforeTeardowns(state *contents.State) (runs []*record.Run) {
+// matchingRuns returns the runs that match, each together with its deploy.
+func matchingRuns(state *contents.State, matches func(*record.Run, *record.Deploy) bool) (runs []*record.Run) {
 	for _, run := range recordsOf[*record.Run](state, record.PrefixRun) {
-		if core.HasUnfinishedTeardown(run, recordOf[*record.Deploy](state, record.DeployKey(run.Job, run.Deploy))) {
+		if matches(run, recordOf[*record.Deploy](state, record.DeployKey(run.Job, run.Deploy))) {
 			runs = append(runs, run)
 		}
 	}
@@ -26,10 +26,10 @@ func listRuns(runs []*record.Run) string {
 
 // warnOfStoppedRuns names the runs of workflows that the restore stops.
 func (r *restorer) warnOfStoppedRuns() {
-	runs := slices.DeleteFunc(runsBeforeTeardowns(r.State), (*record.Run).IsStopping)
+	runs := slices.DeleteFunc(matchingRuns(r.State, core.HasUnfinishedCleanup), (*record.Run).IsStopping)
 	if len(runs) > 0 {
-		r.warn("these runs will stop and run their teardowns, which may already have removed their results: %s. "+
-			"Afterwards, repeat them with `perigee workflow rerun`", listRuns(runs))
+		r.warn("these runs will stop and run their teardowns and tasks with when: ended, which may already have "+
+			"removed their results: %s. Afterwards, repeat them with `perigee workflow rerun`", listRuns(runs))
 	}
 }
 
@@ -39,7 +39,7 @@ func (r *restorer) warnOfForgottenTeardowns(later *contents.State) {
 		r.warnOfWorkflowsWithTeardowns()
 		return
 	}
-	runs := slices.DeleteFunc(runsBeforeTeardowns(later), func(run *record.Run) bool {
+	runs := slices.DeleteFunc(matchingRuns(later, core.HasUnfinishedTeardown), func(run *record.Run) bool {
 		return recordOf[*record.Run](r.State, record.RunKey(run.Job, run.Id)).GetStartedAt() != 0
 	})
 	if len(runs) > 0 {
