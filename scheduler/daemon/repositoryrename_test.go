@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -153,6 +154,19 @@ func TestRename_LetsARunOfTheOldWorkflowEnd(t *testing.T) {
 		require.NoError(t, err)
 		w.sync(map[string]string{"old.yaml": stuck(newName)})
 		require.False(t, w.isPaused(oldName))
+		w.p.eventually("the old workflow is paused", func() bool { return w.isPaused(oldName) })
+	})
+}
+
+func TestRename_PausesAWorkflowThatIsAlwaysBusy(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		busy := func(job string) string {
+			file := scheduledWorkflowFile(job, "./tick, constraints: ['rack = none']") + "timeout: 70s\n"
+			return strings.Replace(file, "0 3 * * *", "* * * * *", 1)
+		}
+		w := beginRename(t, busy(oldName))
+		bubble.Advance(90 * time.Second)
+		w.sync(map[string]string{"old.yaml": busy(newName)})
 		w.p.eventually("the old workflow is paused", func() bool { return w.isPaused(oldName) })
 	})
 }

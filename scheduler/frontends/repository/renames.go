@@ -166,7 +166,7 @@ func (f *follower) advanceRenames(ctx context.Context, repo *record.Repository) 
 		isSettled, hasSuccessor := groups[r.Successor] == nil, isScheduled(v, r.Successor)
 		var err error
 		switch {
-		case r.State == renameWaiting && hasSuccessor && !hasWorkflowInProgress(v, r.Job):
+		case r.State == renameWaiting && hasSuccessor && !hasWorkflowInProgress(v, r):
 			err = f.pauseRenamed(ctx, r)
 		case r.State == renameTentative && !exists(v, r.Successor):
 			err = f.resumeRenamed(ctx, r)
@@ -187,16 +187,19 @@ func exists(v *engine.View, key string) bool {
 	return job != nil && !job.Removing
 }
 
-// hasWorkflowInProgress reports whether a pause would leave a run of a workflow half done.
-func hasWorkflowInProgress(v *engine.View, job string) (isActive bool) {
-	if v.Job(job).GetPaused() {
+// hasWorkflowInProgress reports whether a pause would hold up a run of a workflow from before its successor's deploy.
+// Later runs do the successor's work, and a busy workflow always has one.
+func hasWorkflowInProgress(v *engine.View, rename *record.Rename) (isInProgress bool) {
+	if v.Job(rename.Job).GetPaused() {
 		return false
 	}
-	v.RunsDescending(job, "", func(r *record.Run) bool {
-		isActive = r.Since != 0 && r.State == record.RunState_RUN_STATE_ACTIVE
-		return !isActive
+	replacedAt := v.Deploy(rename.Successor, v.Job(rename.Successor).GetDeploy()).GetCreatedAt()
+	v.RunsDescending(rename.Job, "", func(r *record.Run) bool {
+		canProceed := r.Since != 0 && !r.State.Terminal() && !r.Blocked
+		isInProgress = canProceed && r.CreatedAt <= replacedAt
+		return !isInProgress
 	})
-	return isActive
+	return isInProgress
 }
 
 func (f *follower) pauseRenamed(ctx context.Context, r *record.Rename) error {
