@@ -186,7 +186,7 @@ func (rn *runs) decideCron(j *job) {
 		return
 	}
 	through, schedule := rn.wall()/1000, j.target().class.spec.Schedule
-	if !schedule.HasMissedPolicy() {
+	if schedule.MissedAfterRestore() == api.MissedSkip { // even within the deadline: they may have run
 		rn.missThrough(j, min(rn.restoredAt(), through), missedInRestore)
 	}
 	instants, more := rn.dueInstants(j, through)

@@ -62,11 +62,16 @@ func TestLosses(t *testing.T) {
 			loss := losses[0]
 			require.Equal(t, c.lost, describeDates(loss.Dates))
 			require.Len(t, timeline.ChangeWarnings("a/b/c"), 1)
-			require.Contains(t, timeline.ChangeWarnings("a/b/c")[0], "so that it does not leave out "+c.lost)
 			filled, added := timeline.Fill()
-			require.Len(t, added, len(loss.Dates))
-			require.Equal(t, added, filled.Latest(loss.Since, loss.Through-1, len(added)+1))
-			require.Equal(t, added[len(added)-1], filled.Before(loss.Through))
+			if wasSwitchedOff := c.past[len(c.past)-1].Cron == ""; wasSwitchedOff {
+				require.Empty(t, added)
+				require.Contains(t, timeline.ChangeWarnings("a/b/c")[0], "no run of a/b/c gets the dates "+c.lost)
+			} else {
+				require.Contains(t, timeline.ChangeWarnings("a/b/c")[0], "so that it does not leave out "+c.lost)
+				require.Len(t, added, len(loss.Dates))
+				require.Equal(t, added, filled.Latest(loss.Since, loss.Through-1, len(added)+1))
+				require.Equal(t, added[len(added)-1], filled.Before(loss.Through))
+			}
 
 			coverage := &record.Coverage{Spans: []*record.Span{{Since: loss.Since, Through: loss.Through}}}
 			split, err := NewTimeline(timeline.Split(loss, coverage).PastSchedules(), current)
