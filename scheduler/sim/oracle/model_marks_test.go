@@ -101,7 +101,8 @@ func (r *run) isBlocked() bool {
 
 func (r *run) gaveEmptyValue(t *task) bool {
 	return t.state == skipped && some(r.tasks, func(d *task) bool {
-		return d.triggered && !d.marked && d.takesValueOf(t.name)
+		isCommitted := d.triggered && !d.marked || d.isTeardown() && d.marked
+		return isCommitted && d.takesValueOf(t.name)
 	})
 }
 
