@@ -141,7 +141,7 @@ func (s workflowHandlers) succeed(
 	case err != nil:
 		return nil, err
 	case run != "":
-		return s.executeJobWrite(ctx, core.MarkTask{Job: in.key(), Run: run, Task: in.Task})
+		return s.executeJobWrite(ctx, core.MarkTask{Job: in.key(), Run: run, Task: in.Task, Values: b.Values})
 	}
 	var tried *record.Run
 	var failure error

@@ -144,6 +144,16 @@ func TestTeardown_GetsAValueOfAFailedSetupAfterADeployAddsTheParameter(t *testin
 	})
 }
 
+func TestMark_OfATeardownThatADeployHasRemovedKeepsItsValues(t *testing.T) {
+	playRun(t, []taskSpec{{name: "a"}, {name: "b", undoes: []string{"a"}}, {name: "c"}}, func(s *scenario, r *run) {
+		s.finish(r, "a", succeeded, nil)
+		s.finish(r, "b", failed, nil)
+		s.put(r.job, spec{tasks: []taskSpec{{name: "a"}, {name: "c"}}})
+		s.markTask(r, "b", values{"v": "v1"})
+		s.compareDetails(r)
+	})
+}
+
 func TestRerun_IgnoresTheSkipOfAFailedTask(t *testing.T) {
 	tasks := []taskSpec{
 		{name: "a"},
