@@ -214,7 +214,7 @@ func (p *rerunPlan) planTeardown(t, prev *task) rule {
 		}
 	}
 	t.outstanding = t.outstanding || t.name == p.from
-	p.forced[t] = some(upstream, func(u *task) bool { return p.forced[u] })
+	p.forced[t] = some(upstream, func(u *task) bool { return p.forced[u] && u.when != failed })
 	p.repeated[t] = t.outstanding || isUpstreamRepeated
 	return reached
 }
