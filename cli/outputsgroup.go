@@ -32,7 +32,9 @@ type runOutputs struct {
 
 // finishedRuns returns the finished runs of a group, failures first. A rerun replaces the run that it repeats.
 // It also returns the state of the group, whose counts may include runs that are no longer kept.
-func finishedRuns(ctx context.Context, c *client.Client, job, group string) (runs []api.Run, g *api.RunGroup, err error) {
+func finishedRuns(
+	ctx context.Context, c *client.Client, job, group string,
+) (runs []api.Run, g *api.RunGroup, err error) {
 	for g, err = range c.FollowRunGroup(ctx, job, group) {
 		if err != nil {
 			return nil, nil, err

@@ -124,7 +124,8 @@ func warnOfLeftOutRuns(o *output, result *api.GroupRerun) {
 			"outputs were lost: add --lost-outputs if the command is safe to repeat")
 	}
 	if result.Superseded > 0 {
-		o.warn("left out " + english.Count(result.Superseded, "run") + " that a later run outside the group has superseded")
+		o.warn("left out " + english.Count(result.Superseded, "run") +
+			" that a later run outside the group has superseded")
 	}
 }
 

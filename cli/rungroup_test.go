@@ -13,10 +13,11 @@ import (
 func TestRunGroup_StartingManyRunsPrintsEachWarningOnce(t *testing.T) {
 	t.Parallel()
 	rows := file(t, "n\n"+strings.Repeat("1\n", api.MaxRunsPerCall+1))
+	runs, warnings := []string{"new"}, []string{"too large"}
 	for _, args := range [][]string{{"run", "--each", rows}, {"rerun", "--group", "b"}} {
 		scheduler := newFakeAPI(t, map[string]any{
-			"POST " + helloPath + "/runs":             &api.Written{Runs: []string{"new"}, Warnings: []string{"too large"}},
-			"POST " + helloPath + "/run-groups/rerun": &api.GroupRerun{Runs: []string{"new"}, Warnings: []string{"too large"}},
+			"POST " + helloPath + "/runs":             &api.Written{Runs: runs, Warnings: warnings},
+			"POST " + helloPath + "/run-groups/rerun": &api.GroupRerun{Runs: runs, Warnings: warnings},
 		})
 		code, _, errs := scheduler.run(append(args, "web/devel/hello")...)
 		require.Equal(t, "warning: too large\n", errs, args[0])

@@ -16,14 +16,17 @@ func TestRunAgain_ChangesNoValueUnasked(t *testing.T) {
 	s, c := newSiteWithPendingJob(t, 0)
 	deploy := func(stages ...string) {
 		spec := &api.Spec{Job: job, Kind: api.KindBatch, Command: "true",
-			Resources:  api.Resources{CPUs: 1000, Memory: 64 * api.MiB},
-			Parameters: map[string]api.Parameter{"query": {}, "suffix": {Default: new("_old")}, "stage": {Values: stages}}}
+			Resources: api.Resources{CPUs: 1000, Memory: 64 * api.MiB},
+			Parameters: map[string]api.Parameter{
+				"query": {}, "suffix": {Default: new("_old")}, "stage": {Values: stages},
+			}}
 		_, err := c.StartDeploy(t.Context(), &api.DeployRequest{Spec: spec}, client.WriteOptions{})
 		require.NoError(t, err)
 	}
 	deploy("prod", "test")
 	parameters := map[string]string{"query": query, "suffix": "", "stage": "test"}
-	started, err := c.StartRuns(t.Context(), job, []api.NewRun{{Group: "g", Parameters: parameters}}, client.WriteOptions{})
+	started, err := c.StartRuns(t.Context(), job, []api.NewRun{{Group: "g", Parameters: parameters}},
+		client.WriteOptions{})
 	require.NoError(t, err)
 	original := started.Runs[0]
 	_, err = c.CancelRun(t.Context(), job, original, client.WriteOptions{})

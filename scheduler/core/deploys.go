@@ -284,7 +284,8 @@ func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	if j.cron != nil {
 		schedule = j.target().class.spec.Schedule
 	}
-	scheduleWarnings := ds.scheduleWarnings(j, d.class.spec) // for the record: nobody reads the response to a repository
+	// These are for the record, since nobody reads the response to a repository.
+	scheduleWarnings := ds.scheduleWarnings(j, d.class.spec)
 	ds.editJob(j).Deploy = d.rec.Number
 	ds.runs.changeSchedule(j, schedule)
 	ds.prepareInstances(j, d, rec)

@@ -47,7 +47,8 @@ func TestRunGroups_AreBounded(t *testing.T) {
 	} {
 		rt := &retention{state: &state{}}
 		for i := range c.groups {
-			g := rt.runGroups.add(&record.RunGroup{Name: fmt.Sprint(i), Total: uint32(c.failures), Failed: uint32(c.failures)})
+			n := uint32(c.failures)
+			g := rt.runGroups.add(&record.RunGroup{Name: fmt.Sprint(i), Total: n, Failed: n})
 			for id := range c.failures {
 				rt.runGroups.list(g, &record.UnrepairedRun{Id: fmt.Sprint(id)})
 			}

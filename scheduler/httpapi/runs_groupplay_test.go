@@ -233,7 +233,8 @@ func playGroupOfRuns(t *testing.T, seed uint64) {
 	p.put(playJob, batch)
 	var runs []api.NewRun
 	for n := range size {
-		runs = append(runs, api.NewRun{Group: playGroup, Retries: new(0), Parameters: map[string]string{"n": fmt.Sprint(n)}})
+		runs = append(runs, api.NewRun{Group: playGroup, Retries: new(0),
+			Parameters: map[string]string{"n": fmt.Sprint(n)}})
 	}
 	started, err := p.StartRuns(ctx, playJob, runs, client.WriteOptions{})
 	require.NoError(t, err)

@@ -72,7 +72,8 @@ func (c *rerunReader) prepare(
 	if err := budget.Add(*run, 0); err != nil {
 		return nil, invalidInput(location, id, "%v", err)
 	}
-	return []string{fmt.Sprintf("this is a new run, since its %s differs: the result of run %s stands", changed, id)}, nil
+	warning := fmt.Sprintf("this is a new run, since its %s differs: the result of run %s stands", changed, id)
+	return []string{warning}, nil
 }
 
 // inherit fills in what a rerun inherits from the earlier run.
@@ -131,7 +132,8 @@ func (c *rerunReader) followPastReruns(ctx context.Context, run *core.NewRun) er
 		return nil
 	}
 	if since, ok := c.pastSince[earlier.Group]; !ok || earlier.EndedAt < since {
-		filter := api.HistoryFilter{Job: c.job, Group: earlier.Group, From: time.UnixMilli(earlier.EndedAt), Limit: 1000}
+		filter := api.HistoryFilter{Job: c.job, Group: earlier.Group, From: time.UnixMilli(earlier.EndedAt),
+			Limit: 1000}
 		if ok || earlier.Group != "" { // the request may name many older runs
 			filter.From = time.UnixMilli(0)
 		}

@@ -57,7 +57,9 @@ func testRerun_OtherInputsMakeANewRun(t *testing.T) {
 	w.put(job, batch)
 	original := w.finishRun(job, api.NewRun{Group: "b", Env: map[string]string{"A": "1"}}, 1)
 	for _, other := range []api.NewRun{
-		{Parameters: map[string]string{"n": "7"}}, {Env: map[string]string{"A": "2"}}, {Env: map[string]string{"B": ""}},
+		{Parameters: map[string]string{"n": "7"}},
+		{Env: map[string]string{"A": "2"}},
+		{Env: map[string]string{"B": ""}},
 	} {
 		other.RerunOf = original
 		id := w.finishRun(job, other, 0)
@@ -171,7 +173,8 @@ func testRunGroup_RerunSkipsLostOutputs(t *testing.T) {
 		repeats     string
 		leftOut     int
 	}{{false, cancelled, 1}, {true, started.Runs[0], 0}} {
-		result, err := w.RerunGroup(ctx, job, api.RerunGroup{Group: "b", LostOutputs: want.lostOutputs}, client.WriteOptions{})
+		request := api.RerunGroup{Group: "b", LostOutputs: want.lostOutputs}
+		result, err := w.RerunGroup(ctx, job, request, client.WriteOptions{})
 		require.NoError(t, err)
 		require.Len(t, result.Runs, 1)
 		require.Equal(t, want.repeats, w.engine.View().Run(job, result.Runs[0]).RerunOf)

@@ -57,7 +57,8 @@ func (e era) latest(after, through int64, limit int) (instants []int64) {
 	if e.schedule == nil {
 		return nil
 	}
-	for _, at := range e.schedule.Latest(time.Unix(max(after, e.after), 0), time.Unix(min(through, e.until), 0), limit) {
+	from, to := time.Unix(max(after, e.after), 0), time.Unix(min(through, e.until), 0)
+	for _, at := range e.schedule.Latest(from, to, limit) {
 		instants = append(instants, at.Unix())
 	}
 	return instants

@@ -1,5 +1,5 @@
-// Package rungroup decides how runs count in their group, and whether a run may be repeated. It is pure: core stores the
-// results as runs start and end, and readers use Tally for groups that have no record.
+// Package rungroup decides how runs count in their group, and whether a run may be repeated. It is pure: core stores
+// the results as runs start and end, and readers use Tally for groups that have no record.
 package rungroup
 
 import (
