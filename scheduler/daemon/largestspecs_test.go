@@ -118,7 +118,8 @@ var fieldValues = map[string]func(s size) object{
 		}
 		return object{"tasks": tasks}
 	},
-	"dependents": func(s size) object { return object{"dependents": s.list(`"*/*/*#*~"`)} },
+	"after_cleanup": func(size) object { return object{"after_cleanup": "repeat"} },
+	"dependents":    func(s size) object { return object{"dependents": s.list(`"*/*/*#*~"`)} },
 	"schedule": func(s size) object {
 		return object{"schedule": object{"cron": strings.Repeat("0-59,", s.n) + "0 0 29 2 *", "zone": "Europe/Berlin"}}
 	},

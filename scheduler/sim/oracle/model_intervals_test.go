@@ -135,7 +135,8 @@ func (m *model) catchUp(j *job) {
 	isLate := func(i interval) bool { return j.paused || noticed.Sub(i.end) > time.Minute }
 	late := len(filter(due, isLate))
 	caughtUp := j.maxCaughtUp()
-	if hasTimelyRun := late < len(due); j.isCron && j.spec.missed == "" && hasTimelyRun {
+	wouldDisplaceRun := late < len(due) && j.isCron && j.spec.overlap == "forbid"
+	if wouldDisplaceRun && j.spec.missed == "" {
 		caughtUp = 0
 	}
 	if n := late - caughtUp; n > 0 {

@@ -133,7 +133,8 @@ func (m *model) deploy(j *job, s spec) {
 			continue
 		}
 		planned := r.spec
-		if r.define(s); r.breaksPlan(planned) {
+		r.define(s)
+		if r.breaksPlan(planned) {
 			m.reach("deploy: leaves a planned rerun")
 			r.define(planned)
 		} else {

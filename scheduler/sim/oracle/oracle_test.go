@@ -24,7 +24,7 @@ const (
 )
 
 // rareSeeds reach the rules that the default seeds miss. A change of the generator may need others.
-var rareSeeds = []uint64{504, 718}
+var rareSeeds = []uint64{504, 642, 718}
 
 var (
 	firstSeed   = flag.Uint64("oracle.first", 1, "first seed")
