@@ -151,7 +151,7 @@ func TestOutage_PostponedCronSurvivesACorrectionOfTheClock(t *testing.T) {
 func TestOutage_RestorePostponesNoCron(t *testing.T) {
 	t.Parallel()
 	out := newWorld(t).transcript(append(busyCron, "back up", "sleep 20s", "restore efgh")...)
-	require.Contains(t, out, "run.skipped ops/prod/tick run 20261121T013200Z")
+	require.Contains(t, out, "run.missed ops/prod/tick run 20261121T013200Z")
 }
 
 func TestOutage_PostponedIntervalGetsOneRun(t *testing.T) {

@@ -27,7 +27,8 @@ func (j *job) missedPolicy(cause missCause) api.Missed {
 	case missedInRestore:
 		return s.MissedAfterRestore()
 	case missedBeforeDueRun:
-		if j.kind() == api.KindCron && !s.HasMissedPolicy() { // a late run would displace the one that is on time
+		wouldDisplaceIt := j.kind() == api.KindCron && s.Overlap == api.OverlapForbid
+		if wouldDisplaceIt && !s.HasMissedPolicy() {
 			return api.MissedSkip
 		}
 		return s.MissedAfterOutage(j.kind())

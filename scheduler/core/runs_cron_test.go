@@ -40,7 +40,7 @@ func TestCron_RecordsEveryInstantOfAnOutage(t *testing.T) {
 
 func TestCron_SaysIfItStoppedCountingMissedRuns(t *testing.T) {
 	t.Parallel()
-	for outage, count := range map[string]string{"168h": "10077", "720h": "10997 or more"} {
+	for outage, count := range map[string]string{"168h": "10078", "720h": "10998 or more"} {
 		w := newWorld(t)
 		w.do("lead")
 		w.do(`put {"job":"ops/prod/tick","kind":"cron","schedule":{"cron":"* * * * *"}}`)
