@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -181,12 +182,28 @@ func planRerun(ctx context.Context, o *output, c *client.Client, job string, req
 	request.Plan = true
 	written, err := c.SubmitRuns(ctx, job, request, client.WriteOptions{})
 	if err := tolerateForbidden(o, err); err != nil {
-		return err
+		return locateRerun(err, run.ID)
 	}
 	if written != nil {
 		o.warn(written.Warnings...)
 	}
 	return printRerunPlan(ctx, o, c, []api.Run{*run}, rerun.Resources, "")
+}
+
+// locateRerun names the repeated run in the error of a request for one rerun, in place of its index.
+func locateRerun(err error, id string) error {
+	p, ok := errors.AsType[*api.Problem](err)
+	if !ok {
+		return err
+	}
+	for i, e := range p.Errors {
+		if prefix := runLocation().FindString(e.Location); prefix != "" {
+			field := strings.TrimPrefix(e.Location[len(prefix):], "rerun_of")
+			p.Errors[i].Location = joinNonEmpty(", ", "run "+id, field)
+			p.Detail = strings.Replace(p.Detail, e.Location, p.Errors[i].Location, 1)
+		}
+	}
+	return err
 }
 
 // tolerateForbidden turns the refusal to check a plan into a warning, since viewers may still list the runs.

@@ -34,10 +34,11 @@ restart: {min: 100ms}
 	require.Equal(w, "0.05 32\n0.05 32\n", w.Must("run", job, "--logs"))
 
 	w.Must("deploy", w.JobFile("train", strings.Replace(file, "cpus: 0.5", "cpus: 0.2", 1)))
-	r := w.CLI("rerun", job+"/"+first.Run)
+	require.Equal(w, 5, w.CLI("rerun", job+"/"+first.Run).Code, "its rerun has succeeded")
+	r := w.CLI("rerun", job+"/"+first.Run, "--again")
 	require.Equal(w, 3, r.Code)
 	require.Contains(w, r.Stderr, "resources.cpus: is 0.25, but the job allows at most 0.2")
-	w.Must("rerun", job+"/"+first.Run, "--deploy", "1", "--wait")
+	w.Must("rerun", job+"/"+first.Run, "--again", "--deploy", "1", "--wait")
 
 	require.Contains(w, w.CLI("run", job, "--memory", "96").Stderr, `--memory: "96" has no unit`)
 	page, err := w.Runs(w.Ctx, job, client.RunFilter{})
