@@ -118,8 +118,10 @@ var fieldValues = map[string]func(s size) object{
 		}
 		return object{"tasks": tasks}
 	},
-	"after_cleanup": func(size) object { return object{"after_cleanup": "repeat"} },
-	"dependents":    func(s size) object { return object{"dependents": s.list(`"*/*/*#*~"`)} },
+	"after_cleanup": func(size) object {
+		return object{"after_cleanup": "repeat", "tasks": object{"t1": program(object{})}}
+	},
+	"dependents": func(s size) object { return object{"dependents": s.list(`"*/*/*#*~"`)} },
 	"schedule": func(s size) object {
 		return object{"schedule": object{"cron": strings.Repeat("0-59,", s.n) + "0 0 29 2 *", "zone": "Europe/Berlin"}}
 	},
@@ -205,7 +207,7 @@ var specKinds = []api.Kind{api.KindService, api.KindBatch, api.KindCron, api.Kin
 func specWith(field string, kind api.Kind, s size) object {
 	job := object{"job": "heavy/prod/" + kind, "kind": kind}
 	switch {
-	case field == "tasks":
+	case field == "tasks", field == "after_cleanup": // only a workflow as a whole has them
 		return mergeFields(job, fieldValues[field](s))
 	case kind != api.KindWorkflow:
 		return mergeFields(job, program(fieldValues[field](s)))
