@@ -24,6 +24,7 @@ import (
 	"github.com/perigee-sched/perigee/cli"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal/memory"
@@ -52,6 +53,20 @@ func (h failingHistory) FindRun(ctx context.Context, job, id string) (*record.Ru
 	return h.History.FindRun(ctx, job, id)
 }
 
+// racingScheduler holds each write until its rivals have arrived, so that all were prepared from the same view.
+type racingScheduler struct {
+	httpapi.Scheduler
+	rivals *atomic.Pointer[sync.WaitGroup] // nil while there is no race
+}
+
+func (s racingScheduler) Do(ctx context.Context, r core.Request) (core.Result, *engine.View, error) {
+	if rivals := s.rivals.Load(); rivals != nil {
+		rivals.Done()
+		rivals.Wait()
+	}
+	return s.Scheduler.Do(ctx, r)
+}
+
 const playJob, playGroup = "ci/prod/test", "build/7"
 
 // groupPlay plays a group of runs in a scheduler that keeps two finished runs. Its model is the state of each piece of
@@ -61,6 +76,7 @@ type groupPlay struct {
 	rng         *rand.Rand
 	historyPath string // "" without a history
 	isDown      atomic.Bool
+	rivals      atomic.Pointer[sync.WaitGroup]
 	states      []string // by n: "" while it has an unfinished run
 	runs        []string // by n: the ID of its last run
 }
@@ -68,6 +84,7 @@ type groupPlay struct {
 func (p *groupPlay) lead(t testing.TB, storage *memory.Storage) {
 	cfg := core.Config{FinishedKeep: 2, History: p.historyPath != ""}
 	p.world = beginWithConfig(t, storage, cfg, func(w *world) {
+		w.options.Scheduler = racingScheduler{w.options.Scheduler, &p.rivals}
 		if cfg.History {
 			withHistoryAt(w, p.historyPath)
 			w.options.History = failingHistory{w.options.History, &p.isDown}
@@ -125,7 +142,9 @@ func (p *groupPlay) rerunTwice() {
 		want, wantExpired = live, len(expired)
 	}
 	var started [2][]string
-	var people sync.WaitGroup
+	var people, rivals sync.WaitGroup
+	rivals.Add(len(started))
+	p.rivals.Store(&rivals)
 	for i := range started {
 		people.Go(func() {
 			body := fmt.Sprintf(`{"group":%q}`, playGroup)
@@ -141,6 +160,7 @@ func (p *groupPlay) rerunTwice() {
 		})
 	}
 	people.Wait()
+	p.rivals.Store(nil)
 	var got []int
 	for _, id := range append(started[0], started[1]...) {
 		run := p.engine.View().Run(playJob, id)
