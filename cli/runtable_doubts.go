@@ -197,7 +197,8 @@ func (t *eachTable) looksLikeTotals(row eachRow, isLast bool, above, all []colum
 		return false
 	}
 	hasNoLabel := label == "" && isBlank(row.values[t.firstParameter()])
-	return vagueTotalLabel().MatchString(label) || isLast && (hasNoLabel || isNoCoincidence)
+	isSuspiciousEnd := isLast && (hasNoLabel || isNoCoincidence)
+	return vagueTotalLabel().MatchString(label) || isSuspiciousEnd
 }
 
 // isUnlikelySum reports whether ordinary data would hardly ever equal a sum, as round numbers and short series do.

@@ -402,7 +402,8 @@ func (m *master) awaitsReason(t *task, to record.TaskState, u *Update) bool {
 	lacksReason := (isUnexpected || mayPrecedeStop) && Causes[u.Reason].By == ByUnknown
 	lacksResult := to == taskFinished && t.run != nil && (t.run.rec.Parent != nil || t.owesOutputs())
 	lacksStates := t.mayHaveCoalesced() && (to == taskFinished || u.State == MesosFailed)
-	if len(u.UUID) > 0 || !lacksReason && !lacksResult && !lacksStates {
+	isIncomplete := lacksReason || lacksResult || lacksStates
+	if len(u.UUID) > 0 || !isIncomplete {
 		return false
 	}
 	if t.endReportedAt == 0 {

@@ -104,7 +104,9 @@ func (g *runGroup) hasUnlisted() bool { return g.rec.Unsuccessful() > len(g.unre
 // counts reports whether an ended run that has no rerun counts in a group.
 func (g *runGroup) counts(r *record.Run) bool {
 	isMember := r.Group == g.rec.Name && r.CreatedAt >= g.rec.CreatedAt // or else of an earlier group of that name
-	return g.lists(r.Id) || isMember && (r.State == runSucceeded || g.hasUnlisted())
+	needsNoListing := r.State == runSucceeded || g.hasUnlisted()
+	countsUnlisted := isMember && needsNoListing
+	return g.lists(r.Id) || countsUnlisted
 }
 
 func (s *state) editRunGroup(g *runGroup) *record.RunGroup {

@@ -52,7 +52,9 @@ func (t *Tally) byStates() Result {
 
 // Result returns the result of a run whose tasks have all ended.
 func (g *Graph) Result(w *record.Run, t *Tally) Result {
-	isCancelled := w.IsStopping() && t.Cancelled || IsRequested(w.Stop) && len(g.Teardowns) == 0
+	hasStoppedTask := w.IsStopping() && t.Cancelled
+	isDismissed := IsRequested(w.Stop) && len(g.Teardowns) == 0
+	isCancelled := hasStoppedTask || isDismissed
 	switch {
 	case t.Overran, isCancelled && w.TimedOut:
 		return RunTimedOut

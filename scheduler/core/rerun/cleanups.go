@@ -44,7 +44,8 @@ func (p *planner) cleanupsAfter(t *flow.Task) (names []string) {
 func (p *planner) lastOf(cleanups []string) (last string) {
 	for _, name := range cleanups {
 		n, before := p.Graph.Node(name), p.Graph.Node(last)
-		if last == "" || n != nil && before != nil && n.IsDownstreamOf(before) {
+		isLater := n != nil && before != nil && n.IsDownstreamOf(before)
+		if last == "" || isLater {
 			last = name
 		}
 	}

@@ -79,7 +79,8 @@ func isSameValue(p api.Parameter, name, a, b string) bool {
 	typed := api.Parameter{Type: p.Type}
 	canonicalA, errA := typed.Check(name, a)
 	canonicalB, errB := typed.Check(name, b)
-	return a == b || errA == nil && errB == nil && canonicalA == canonicalB
+	isEquivalent := errA == nil && errB == nil && canonicalA == canonicalB
+	return a == b || isEquivalent
 }
 
 // KeepDefaults gives a rerun the values that the earlier run had by default, where a deploy has changed or removed that
