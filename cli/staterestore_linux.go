@@ -113,6 +113,9 @@ func printRestorePlan(o *output, p *restore.Plan, verbose bool) {
 	if p.Framework != "" {
 		fmt.Fprintf(out, "Framework  %s\n", p.Framework)
 	}
+	for _, kept := range p.Kept {
+		fmt.Fprintf(out, "Keeps      %s\n", plain.Line(kept))
+	}
 	for _, w := range p.Warnings {
 		fmt.Fprintln(out, o.paint(yellow, "warning:"), plain.Line(w))
 	}

@@ -5,10 +5,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/perigee-sched/perigee/internal/english"
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
@@ -19,31 +17,20 @@ import (
 // maxNamed limits the runs or jobs that a warning names. Credentials and volumes each need action, so all are named.
 const maxNamed = 20
 
-func (r *restorer) warnOfLosses(inc core.Restoration, now time.Time) {
-	later := r.laterState()
-	if inc.LeavesVolumes {
+func (r *restorer) warnOfLosses(k *keeper) {
+	if k.LeavesVolumes {
 		r.warnOfLeftVolumes()
 	} else {
-		r.warnOfVolumes(later)
-		r.warnOfDowngrades(later)
+		r.warnOfVolumes(k.later)
+		r.warnOfDowngrades(k.later)
 	}
-	r.warnOfRuns(later)
+	r.warnOfRuns(k.later)
 	r.warnOfStoppedRuns()
-	r.warnOfForgottenTeardowns(later)
-	r.warnOfCredentials(later, now)
+	r.warnOfForgottenTeardowns(k.later)
+	if k.later == nil {
+		r.warnOfCredentials()
+	}
 	r.warnOfLoadBalancers()
-}
-
-// laterState returns the replaced state if it has every write since the backup, and otherwise nil.
-func (r *restorer) laterState() *contents.State {
-	if r.existing == nil {
-		return nil
-	}
-	isSameIncarnation := r.existing.Cluster().GetIncarnation() == r.State.Cluster().GetIncarnation()
-	if !isSameIncarnation || r.existing.Index < r.State.Index {
-		return nil
-	}
-	return r.existing
 }
 
 func (r *restorer) warnOfLeftVolumes() {
@@ -122,51 +109,14 @@ func (r *restorer) warnOfRuns(later *contents.State) {
 // hasEnded accepts nil for a run that has left the state.
 func hasEnded(run *record.Run) bool { return run == nil || run.State.Terminal() }
 
-// warnOfCredentials names the revocations that are undone. Keeping them could lock out an admin, whose newer token is
-// lost too.
-func (r *restorer) warnOfCredentials(later *contents.State, now time.Time) {
-	revived := validCredentials(r.State, now)
-	if len(revived) == 0 {
-		return
-	}
-	if later == nil {
-		r.warn("any tokens, grants and signing keys that were revoked since the backup become valid again: " +
-			"afterwards, look for them in `perigee audit list`, and revoke them")
-		return
-	}
-	stillValid := validCredentials(later, now)
-	revived = slices.DeleteFunc(revived, func(name string) bool {
-		_, found := slices.BinarySearch(stillValid, name)
-		return found
-	})
-	if len(revived) > 0 {
-		r.warn("these were revoked since the backup, and become valid again: %s. Afterwards, use `perigee token "+
-			"revoke`, `perigee identity grant remove` or `perigee identity key remove`", strings.Join(revived, ", "))
-	}
-}
-
-// validCredentials describes the tokens, grants and signing keys of a state, sorted.
-func validCredentials(s *contents.State, now time.Time) (names []string) {
-	for _, t := range recordsOf[*record.Token](s, record.PrefixToken) {
-		hasExpired := t.ExpiresAt != 0 && t.ExpiresAt <= now.UnixMilli()
-		if t.RevokedAt == 0 && !hasExpired {
-			names = append(names, "token "+t.Id)
+func (r *restorer) warnOfCredentials() {
+	for _, prefix := range []string{record.PrefixToken, record.PrefixJobGrants, record.KeySigningKeys} {
+		for range r.State.Records(prefix) {
+			r.warn("any tokens, grants and signing keys that were revoked since the backup become valid again: " +
+				"afterwards, look for them in `perigee audit list`, and revoke them")
+			return
 		}
 	}
-	for _, team := range recordsOf[*record.JobGrants](s, record.PrefixJobGrants) {
-		for _, g := range team.Grants {
-			scope := g.Team
-			if len(g.Stages) > 0 {
-				scope += " (" + strings.Join(g.Stages, ", ") + ")"
-			}
-			names = append(names, fmt.Sprintf("grant of %s in %s to %s", g.Role, scope, g.Job))
-		}
-	}
-	for _, k := range recordOf[*record.SigningKeys](s, record.KeySigningKeys).GetKeys() {
-		names = append(names, "signing key "+k.Id)
-	}
-	slices.Sort(names)
-	return names
 }
 
 func (r *restorer) warnOfLoadBalancers() {

@@ -46,27 +46,32 @@ func (w *world) run(state record.RunState) {
 		&record.Run{Job: loadJob, Id: "r1", Deploy: 1, State: state, Task: "abcd-000002"})
 }
 
-// previewWarnings returns the warnings of an offline restore into a journal with the replaced state, which may be nil.
-func (w *world) previewWarnings(replaced *world) string {
+// journalWith returns the configuration of a journal with a state, which may be nil.
+func (w *world) journalWith(state *world) *config.Server {
 	c, _, err := config.LoadServer("", nil, nil)
 	require.NoError(w, err)
 	dir := filepath.Join(w.TempDir(), "journal")
 	c.Journal.URL = "file://" + dir
-	if replaced != nil {
-		j, err := file.Open(dir, file.Options{})
-		require.NoError(w, err)
-		at, err := j.Lead(w.Context(), new(contents.State))
-		require.NoError(w, err)
-		entry := &record.Entry{Epoch: at.Epoch, Index: at.Index}
-		for key, value := range replaced.Records("") {
-			entry.Puts = append(entry.Puts, &record.Put{Key: key, Value: value})
-		}
-		require.NoError(w, j.Append(w.Context(), []*record.Entry{entry}))
-		require.NoError(w, j.Close())
+	if state == nil {
+		return c
 	}
-	plan, err := Run(w.Context(), Options{
-		Config: c, Log: slog.New(slog.DiscardHandler), State: w.State, Offline: true, Replace: true, DryRun: true,
-	})
+	j, err := file.Open(dir, file.Options{})
+	require.NoError(w, err)
+	at, err := j.Lead(w.Context(), new(contents.State))
+	require.NoError(w, err)
+	entry := &record.Entry{Epoch: at.Epoch, Index: at.Index}
+	for key, value := range state.Records("") {
+		entry.Puts = append(entry.Puts, &record.Put{Key: key, Value: value})
+	}
+	require.NoError(w, j.Append(w.Context(), []*record.Entry{entry}))
+	require.NoError(w, j.Close())
+	return c
+}
+
+// previewWarnings returns the warnings of an offline restore into a journal with the replaced state, which may be nil.
+func (w *world) previewWarnings(replaced *world) string {
+	plan, err := Run(w.Context(), Options{Config: w.journalWith(replaced), Log: slog.New(slog.DiscardHandler),
+		State: w.State, Offline: true, Replace: true, DryRun: true})
 	require.NoError(w, err)
 	require.Contains(w, plan.Warnings[0], "Mesos was not queried")
 	return strings.Join(plan.Warnings[1:], "\n")
@@ -89,7 +94,7 @@ func TestRun_NamesTheChangesThatItUndoes(t *testing.T) {
 	warnings := backup.previewWarnings(later)
 	require.Regexp(t, "volume exec.*shop/prod/db/0 on h1", warnings)
 	require.Regexp(t, "have ended since the backup.*shop/prod/load/r1", warnings)
-	require.Regexp(t, "valid again: grant of viewer in web to shop/prod/load, signing key k1, token t1[.]", warnings)
+	require.NotContains(t, warnings, "valid again")
 }
 
 func TestRun_WarnsOfUnknownChanges(t *testing.T) {
@@ -111,7 +116,7 @@ func TestLosses_OmitTheTasksThatMesosKnows(t *testing.T) {
 	t.Parallel()
 	warnings := func(view *MesosView) string {
 		r := restorer{Options: Options{State: newBusyWorld(t).State}, plan: &Plan{}, view: view}
-		r.warnOfLosses(core.Restoration{}, backupTime)
+		r.warnOfLosses(&keeper{state: r.State})
 		return strings.Join(r.plan.Warnings, "\n")
 	}
 	require.Contains(t, warnings(&MesosView{}), dbJob, "a new master has forgotten the ended tasks")

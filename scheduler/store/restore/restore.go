@@ -67,8 +67,10 @@ type Plan struct {
 	Unfinished bool     `json:"unfinished,omitempty"`
 	Master     string   `json:"mesos_master,omitempty"` // that was queried; "" if none was
 	Warnings   []string `json:"warnings,omitempty"`
-	Outlook    *Outlook `json:"outlook"`
-	Done       bool     `json:"done"`
+	// Kept describes what the restore takes over from the replaced journal.
+	Kept    []string `json:"kept,omitempty"`
+	Outlook *Outlook `json:"outlook"`
+	Done    bool     `json:"done"`
 }
 
 // RejectedError explains why a restore was rejected before anything was changed.
@@ -139,10 +141,14 @@ func (r *restorer) prepare(ctx context.Context) error {
 		r.warn("a cluster with another name does not get the keys of running tasks: their routing, uploads, identity " +
 			"and exec fail until they are replaced. To keep them working, restore under the old name")
 	}
-	r.warnOfLosses(inc, time.Now())
+	kept, err := keep(r.State, r.replacedState(), inc)
+	if err != nil {
+		return err
+	}
+	r.plan.Kept = kept.notes
+	r.warnOfLosses(kept)
 	r.plan.Incarnation = inc.Incarnation
-	var err error
-	r.next, r.events, err = Begin(r.State, inc)
+	r.next, r.events, err = Begin(kept.state, inc)
 	if err != nil {
 		return err
 	}
@@ -191,7 +197,7 @@ func (r *restorer) checkTarget(ctx context.Context) error {
 			"pass --replace to save that state and replace it with the backup",
 			r.Config.Journal.URL, h.Incarnation, h.Index, existing.Len())
 	}
-	r.plan.SavedTo = filepath.Join(r.SaveTo, strings.TrimSuffix(backup.FileName(h), ".backup")+"-replaced.backup")
+	r.plan.SavedTo = filepath.Join(r.SaveTo, strings.TrimSuffix(backup.FileName(h), ".backup")+replacedSuffix)
 	return nil
 }
 
