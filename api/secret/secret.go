@@ -34,8 +34,11 @@ var isCredentialHeader = wordSet("Authorization authorization Proxy-Authorizatio
 
 // IsMasked reports whether a result of MaskValue or MaskURL has Hidden in place of a secret.
 func IsMasked(name, value string) bool {
-	return value == Hidden && (IsSensitive(name) || isCredentialHeader(name)) ||
-		strings.Contains(value, ":"+Hidden+"@") || strings.Contains(value, "="+Hidden)
+	if value == Hidden {
+		return IsSensitive(name) || isCredentialHeader(name)
+	}
+	hasMaskedPassword := strings.Contains(value, ":"+Hidden) && maskedPassword().MatchString(value)
+	return hasMaskedPassword || strings.Contains(value, "="+Hidden)
 }
 
 // MaskJSON returns a masked copy of a decoded JSON value. All strings and numbers below a name that suggests a secret
@@ -69,10 +72,6 @@ func MaskJSON(name string, value any) any {
 }
 
 var (
-	// urlPattern matches a URL in a text. Its groups are the scheme, the authority, and the rest.
-	urlPattern = lazyregexp.New(`([A-Za-z][A-Za-z0-9+.-]*://)([^\s"'<>/?#]*)((?:[^\s"'<>]*[^\s"'<>.,;:)])?)`)
-	// urlParam matches a parameter in a URL's query or fragment.
-	urlParam = lazyregexp.New(`([?&#;])([^=&#;\s"'<>]+)=([^&#;\s"'<>]*)`)
 	// assignment matches NAME=VALUE, "name": "value", --name=value and --name value.
 	assignment = lazyregexp.New(`([A-Za-z][A-Za-z0-9_.-]*)(?:=|["']: ?)("[^"\n]*"|'[^'\n]*'|[^\s"'&;,]+)` +
 		`|--?([A-Za-z][A-Za-z0-9-]*) +("[^"\n]*"|'[^'\n]*'|[^\s"'-][^\s"']*)`)
@@ -100,10 +99,7 @@ func containsAny(s string, parts []string) bool {
 // MaskText masks the secrets in a text: passwords and signatures in URLs, values assigned to names that suggest a
 // secret, and tokens and keys of known formats.
 func MaskText(s string) string {
-	if strings.Contains(s, "://") {
-		s = urlPattern().ReplaceAllStringFunc(s, MaskURL)
-	}
-	return maskKnownSecrets(maskAssignments(s, 4))
+	return maskKnownSecrets(maskAssignments(MaskURL(s), 4))
 }
 
 func maskKnownSecrets(s string) string {
@@ -136,59 +132,4 @@ func maskAssignments(s string, depth int) string {
 		done = to
 	}
 	return out.String() + s[done:]
-}
-
-// MaskURL masks a URL's password, and query values that grant access, such as the signature of an object store.
-func MaskURL(s string) string {
-	m := urlPattern().FindStringSubmatch(s)
-	if m == nil || len(m[0]) != len(s) {
-		return s
-	}
-	scheme, authority, rest := m[1], m[2], m[3]
-	if user, host, ok := cutLast(authority, "@"); ok {
-		authority = maskUserinfo(user) + "@" + host
-	} else if user, password, ok := strings.Cut(authority, ":"); ok && !isPort(password) &&
-		strings.Contains(rest, "@") {
-		// The password has a character that ends the authority, such as / or #.
-		_, rest, _ = cutLast(rest, "@")
-		authority, rest = user+":"+Hidden+"@", urlParam().ReplaceAllStringFunc(rest, maskParam)
-		return scheme + authority + rest
-	}
-	return scheme + authority + urlParam().ReplaceAllStringFunc(rest, maskParam)
-}
-
-// maskUserinfo hides the password, or a token that takes the place of a user.
-func maskUserinfo(text string) string {
-	user, _, ok := strings.Cut(text, ":")
-	switch {
-	case ok:
-		return user + ":" + Hidden
-	case len(text) >= 20:
-		return Hidden
-	}
-	return text
-}
-
-func maskParam(s string) string {
-	m := urlParam().FindStringSubmatch(s)
-	if m[3] == "" || !IsSensitive(m[2]) && !secretParams[strings.ToLower(m[2])] {
-		return s
-	}
-	return m[1] + m[2] + "=" + Hidden
-}
-
-// secretParams lists parameters that are secret in URLs, although their names are harmless elsewhere.
-var secretParams = map[string]bool{
-	"sig": true, "signature": true, "x-amz-signature": true, "x-goog-signature": true, "key": true, "auth": true,
-	"authkey": true, "code": true, "hmac": true,
-}
-
-func isPort(s string) bool { return strings.Trim(s, "0123456789") == "" }
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(sep):], true
 }

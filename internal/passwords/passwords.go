@@ -30,7 +30,7 @@ var (
 		lazyregexp.New(`--(?:requirepass|masterauth)[ =]+(` + quoted + `|[^\s;&-][^\s;&]*)`),
 		lazyregexp.New(`\b[A-Z\d_]*(?:PW|_AUTH)=` + argument),
 		lazyregexp.New(`\w:([^\s/]\S*)@(?:tcp|unix)\(`), // a data source name of MySQL
-		lazyregexp.New(`jdbc:oracle:\w+:\w+/([^\s@]+)@`),
+		lazyregexp.New(`jdbc:oracle:\w+:\w+/([^\s"']+)@`),
 		lazyregexp.New(`(?i)authorization: *(?:bearer|basic) +([^\s"']+)`),
 		lazyregexp.New(`(?:^|["'])Bearer ([^\s"']+)(?:$|["'])`),
 	}
