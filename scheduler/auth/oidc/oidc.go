@@ -22,6 +22,7 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/redirect"
@@ -132,8 +133,10 @@ func (v *Verifier) Verify(ctx context.Context, bearer string) (*access.Principal
 	if err := v.checkClaims(token, claims(raw), now); err != nil {
 		return nil, time.Time{}, err
 	}
-	if v.o.UserInfo && accessToken != "" {
-		if err := v.addUserInfo(ctx, token, accessToken, raw); err != nil {
+	if v.o.UserInfo && accessToken != "" && v.lacksClaims(raw) {
+		err := v.addUserInfo(ctx, token, accessToken, raw)
+		lacksOnlyName := errors.Is(err, access.ErrUnavailable) && !v.lacksRoleClaims(raw)
+		if err != nil && !lacksOnlyName {
 			return nil, time.Time{}, err
 		}
 	}
@@ -170,14 +173,23 @@ func (v *Verifier) acceptsAudience(audience string) bool {
 
 // principal returns the user that a JWT describes.
 func (v *Verifier) principal(token *oidc.IDToken, c claims) *access.Principal {
+	distrusted := v.distrustedClaims(c)
+	trusted := func(name string) []string {
+		if distrusted[name] != "" {
+			return nil
+		}
+		return c.stringValues(name)
+	}
 	p := &access.Principal{ID: v.o.Issuer + " " + token.Subject, Name: token.Subject,
-		Grants: access.Grants(v.o.Rules, c.stringValues(v.o.Claim), c.stringValues(v.o.TeamClaim))}
-	if names := c.stringValues(v.o.UserClaim); len(names) == 1 && names[0] != "" {
+		Grants: access.Grants(v.o.Rules, trusted(v.o.Claim), trusted(v.o.TeamClaim))}
+	if names := trusted(v.o.UserClaim); len(names) == 1 && names[0] != "" {
 		p.Name = names[0]
 	}
 	p.Name = sanitize(p.Name, maxNameBytes)
 	for _, name := range []string{v.o.Claim, v.o.TeamClaim} {
-		if name != "" {
+		if problem := distrusted[name]; name != "" && problem != "" {
+			p.Claims = append(p.Claims, api.CallerClaim{Name: name, Problem: problem})
+		} else if name != "" {
 			p.Claims = append(p.Claims, c.describe(name))
 		}
 	}

@@ -12,6 +12,20 @@ import (
 	"github.com/perigee-sched/perigee/api/access"
 )
 
+// lacksClaims reports whether an ID token lacks a claim for its user's roles or name.
+func (v *Verifier) lacksClaims(c claims) bool {
+	return v.lacksRoleClaims(c) || v.o.UserClaim != "" && c.find(v.o.UserClaim) == nil
+}
+
+// lacksRoleClaims reports whether an ID token alone does not decide its user's roles.
+func (v *Verifier) lacksRoleClaims(c claims) bool {
+	return slices.ContainsFunc([]string{v.o.Claim, v.o.TeamClaim}, func(name string) bool {
+		// An ID token may have the address, and leave its verification to the UserInfo endpoint.
+		lacksVerification := name == emailClaim && c[verifiedClaim] == nil
+		return name != "" && c.find(name) == nil || lacksVerification
+	})
+}
+
 // addUserInfo adds the claims that a verified ID token lacks to c. Schedulers store no sessions, so callers bring the
 // access token. It must be the one that came with the ID token: another client's could yield other groups.
 func (v *Verifier) addUserInfo(ctx context.Context, id *oidc.IDToken, accessToken string, c claims) error {
@@ -28,6 +42,9 @@ func (v *Verifier) addUserInfo(ctx context.Context, id *oidc.IDToken, accessToke
 		return fmt.Errorf("%w: cannot query the UserInfo endpoint of %s", access.ErrUnavailable, v.o.Issuer)
 	case !slices.Equal(more.stringValues("sub"), []string{id.Subject}):
 		return fmt.Errorf("%w: the UserInfo endpoint describes another user", access.ErrInvalid)
+	}
+	if c[emailClaim] == nil && more[verifiedClaim] != nil {
+		delete(c, verifiedClaim) // it must be about the address that counts
 	}
 	for name, value := range more {
 		if c[name] == nil {
