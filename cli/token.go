@@ -77,6 +77,9 @@ func deliverToken(ctx context.Context, a *app, created *api.WrittenToken, save b
 		return failuref("token %s was created, but the response with its text was lost: revoke it and create another",
 			created.ID)
 	}
+	for _, warning := range created.Warnings {
+		a.warn(warning)
+	}
 	if save {
 		place, err := a.saveToken(ctx, created.Text)
 		if err == nil {

@@ -75,6 +75,7 @@ func (s tokenHandlers) writeToken(ctx context.Context, op core.Op, text string) 
 		out.Body.Token = tokenOf(t, time.Now().UnixMilli())
 	}
 	if created {
+		out.Body.Warnings = append(out.Body.Warnings, scopeWarnings(v, out.Body.Team, out.Body.Stages)...)
 		out.Body.Text = text
 	}
 	return out, nil
