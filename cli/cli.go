@@ -122,7 +122,7 @@ scheduler of --api, PERIGEE_API or your context, or else to ` + DefaultAPI + `.`
 		"cluster that you signed in to (default $PERIGEE_CONTEXT, or the current one)")
 	must(root.RegisterFlagCompletionFunc("context", a.completeContexts))
 	root.PersistentFlags().StringVar(&a.api, "api", "",
-		"address of the scheduler (default $PERIGEE_API, the context's, or "+DefaultAPI+")")
+		"address of the scheduler, or several with commas (default $PERIGEE_API, the context's, or "+DefaultAPI+")")
 	root.PersistentFlags().StringVar(&a.token, "token", "", "access token (default $PERIGEE_TOKEN, "+
 		"the context's, or ~/.config/perigee/token); other users of this machine can see it if you pass it here")
 	root.PersistentFlags().StringVar(&a.ca, "ca", "",

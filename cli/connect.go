@@ -21,9 +21,10 @@ import (
 
 // connection is the way to the selected cluster.
 type connection struct {
-	url   string
-	http  *http.Client // adds a stored token itself
-	token string       // any other token
+	url    string
+	others []string     // further schedulers of the cluster
+	http   *http.Client // adds a stored token itself
+	token  string       // any other token
 }
 
 func (a *app) connection() (*connection, error) {
@@ -43,6 +44,8 @@ func (a *app) connection() (*connection, error) {
 	}
 	transport := &caTransport{readCA: a.rereadCA, ca: ca, base: newTransport(ca)}
 	conn := &connection{url: d.url, http: &http.Client{Transport: transport}}
+	address, _ := a.setting(a.api, "--api", "PERIGEE_API")
+	conn.others = client.SplitAddresses(address)[1:]
 	conn.http.CheckRedirect = redirect.WithoutCredentials
 	switch {
 	case a.hasExplicitToken():
@@ -104,7 +107,8 @@ func (a *app) client() (*client.Client, error) {
 	if a.isJSON() {
 		sanitize = nil
 	}
-	c, err := client.New(conn.url, client.WithActor(actor()),
+	addresses := strings.Join(append([]string{conn.url}, conn.others...), ",")
+	c, err := client.New(addresses, client.WithActor(actor()),
 		client.WithToken(conn.token), client.WithTokenFile(getenv(a.Environ, api.TokenFileVariable)),
 		client.WithCopyProgress(a.printCopyProgress),
 		client.WithHTTPClient(conn.http), client.WithUserAgent("perigee/"+build.Version), client.WithText(sanitize),

@@ -175,7 +175,7 @@ func (a *app) selectedURL() string {
 			return c.URL
 		}
 	}
-	return cmp.Or(address, DefaultAPI)
+	return cmp.Or(client.SplitAddresses(address)[0], DefaultAPI)
 }
 
 // normalizeURL returns a scheduler's address in the form that requests begin with.

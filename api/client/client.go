@@ -25,6 +25,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -82,30 +83,46 @@ func WithLost(lost func(error)) Option { return func(c *Client) { c.onLost = los
 func WithText(rewrite func(string) string) Option { return func(c *Client) { c.rewriteText = rewrite } }
 
 // New returns a client for the scheduler at base, given as http://HOST:PORT. It does not connect.
+//
+// base may list several schedulers of one cluster, separated by commas. The client then uses one that responds.
 func New(base string, options ...Option) (*Client, error) {
-	u, err := url.Parse(base)
-	if !strings.Contains(base, "://") {
-		u, err = url.Parse("http://" + base)
+	var bases []*url.URL
+	for _, address := range SplitAddresses(base) {
+		u, err := parseAddress(address)
+		if err != nil {
+			return nil, err
+		}
+		bases = append(bases, u)
 	}
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-		return nil, fmt.Errorf("%q is not the address of a scheduler: write it as http://HOST:PORT", base)
-	}
-	u.Path, u.RawPath = strings.TrimRight(u.Path, "/"), strings.TrimRight(u.RawPath, "/")
-	u.RawQuery, u.Fragment = "", ""
 	transport := httpretry.NewTransport()
 	c := &Client{
-		base: u, http: &http.Client{Transport: transport}, userAgent: "perigee-client", timeout: 3 * time.Second,
-		onLost: func(error) {},
+		base: bases[0], http: &http.Client{Transport: transport}, userAgent: "perigee-client",
+		timeout: 3 * time.Second, onLost: func(error) {},
 	}
 	for _, o := range options {
 		o(c)
 	}
 	c.configureTLS(transport)
-	c.http = withRedirectPolicy(c.http)
+	c.http = withRedirectPolicy(withFailover(c.http, bases))
 	return c, nil
 }
 
-// Base returns the scheduler's URL.
+func parseAddress(address string) (*url.URL, error) {
+	text := address
+	if !strings.Contains(text, "://") {
+		text = "http://" + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
+		return nil, fmt.Errorf("%q is not the address of a scheduler: write it as http://HOST:PORT",
+			secret.MaskText(address))
+	}
+	u.Path, u.RawPath = strings.TrimRight(u.Path, "/"), strings.TrimRight(u.RawPath, "/")
+	u.RawQuery, u.Fragment = "", ""
+	return u, nil
+}
+
+// Base returns the URL of the first scheduler.
 func (c *Client) Base() string { return c.base.String() }
 
 // request is an HTTP request that may be sent several times.
