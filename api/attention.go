@@ -30,6 +30,10 @@ func (a Attention) Subject() string {
 	switch {
 	case a.Reason == AttentionIdentityFailing:
 		return "workload identity"
+	case a.Reason == AttentionPlainHTTP:
+		return "API"
+	case a.Reason == AttentionJournalOpen:
+		return "journal"
 	case a.Host != "":
 		return "agent " + a.Host
 	case a.Reason == AttentionAgentSuspect:
@@ -89,7 +93,16 @@ const (
 	AttentionIdentityFailing AttentionReason = "identity_failing"
 	// several jobs fail on an agent far more often than elsewhere, so it is a last resort
 	AttentionAgentSuspect AttentionReason = "agent_suspect"
+	// other machines reach the API over plain HTTP, and no setting allows that
+	AttentionPlainHTTP AttentionReason = "plain_http"
+	// the journal in ZooKeeper is open to everyone, and no setting allows that
+	AttentionJournalOpen AttentionReason = "journal_open"
 )
+
+// IsForAdmins reports whether only the admins of the cluster may learn of a problem, because it helps an attacker.
+func (r AttentionReason) IsForAdmins() bool {
+	return r == AttentionPlainHTTP || r == AttentionJournalOpen
+}
 
 // RunResult is how a run or a run group ended.
 type RunResult struct {

@@ -40,12 +40,7 @@ func (s *Server) validate() []Problem {
 		s.Cluster)
 	c.require(isHostPort(s.API.Listen, true), "api.listen", "%q is not an address: write it as 127.0.0.1:7300 or :7300",
 		s.API.Listen)
-	c.checkURL("api.public_url", s.API.PublicURL)
-	if u, err := url.Parse(s.API.PublicURL); err == nil {
-		c.require(!reservedPath().MatchString(u.Path), "api.public_url",
-			"%q has a path that begins with /ui or /v1, which are Perigee's own: choose another", s.API.PublicURL)
-		c.require(u.RawQuery == "" && u.Fragment == "", "api.public_url", "%q must end with its path", s.API.PublicURL)
-	}
+	c.checkAPIURLs(s.API)
 	c.checkTLS(s.API)
 	c.checkAccess(s)
 	c.checkJournal(s.Journal)
@@ -79,7 +74,7 @@ func (s *Server) validate() []Problem {
 	c.checkSignatures(s.Signatures)
 	c.checkJobs(s.Jobs)
 	c.checkVault(s.Secrets.Vault)
-	c.checkIdentity(s.Identity, s.Secrets, s.Access.OIDC.Issuer)
+	c.checkIdentity(s.Identity, s.Secrets, s.Access.OIDC.Issuer, s.API.ClusterURL)
 	_, err := s.Stages.parsePriorities()
 	c.require(err == nil, "stages.priorities", "%v", err)
 	c.require(s.Stages.PreemptAfter == 0 || s.Stages.PreemptAfter.Std() >= time.Second, "stages.preempt_after",
@@ -224,7 +219,7 @@ func isHostPort(s string, listen bool) bool {
 func (c *checker) checkURL(path, s string) {
 	u, err := url.Parse(s)
 	c.require(s == "" || err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "",
-		path, "%q is not a URL: write it as http://host:7300", s)
+		path, "%q is not a URL: write it as http://host:7300", secret.MaskText(s))
 }
 
 func (c *checker) checkJournal(j Journal) {
@@ -236,7 +231,7 @@ func (c *checker) checkJournal(j Journal) {
 			!slices.ContainsFunc(servers, func(s string) bool { return !isHostPort(s, false) })
 	}
 	c.require(valid, "journal.url", "%q is not a journal URL: write it as file:///var/lib/perigee/journal, "+
-		"or zk://host:2181,host:2181,host:2181/perigee", j.URL)
+		"or zk://host:2181,host:2181,host:2181/perigee", secret.MaskText(j.URL))
 	user, password, hasColon := strings.Cut(j.Credentials, ":")
 	c.require(j.Credentials == "" || hasColon && user != "" && password != "", "journal.credentials",
 		"must be user:password")

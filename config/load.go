@@ -72,6 +72,7 @@ func LoadServer(path string, environ []string, flags *pflag.FlagSet) (*Server, O
 	if len(l.problems) > 0 {
 		return nil, l.origins, &Error{l.problems}
 	}
+	l.derive()
 	return l.server, l.origins, nil
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,10 +56,18 @@ type Server struct {
 
 // API configures the HTTP API.
 type API struct {
-	Listen    string `yaml:"listen" default:"127.0.0.1:7300" help:"Address and port that the HTTP API listens on. Port 0 picks a free one. An address other than loopback requires access.mode."`
-	PublicURL string `yaml:"public_url" unset:"the listen address, or the host name when listening on all addresses; https:// with api.tls.cert, else http://" help:"URL at which users, agents and other schedulers reach the HTTP API."`
-	TLS       TLS    `yaml:"tls"`
+	Listen     string `yaml:"listen" default:"127.0.0.1:7300" help:"Address and port that the HTTP API listens on. Port 0 picks a free one. An address other than loopback requires access.mode."`
+	ClusterURL string `yaml:"cluster_url" unset:"none, tasks get the URLs of all schedulers" help:"URL that all schedulers share, such as that of their load balancer. executor.url, identity.api_url, identity.issuer, and the links in notifications follow from it."`
+	PublicURL  string `yaml:"public_url" unset:"the listen address, or the host name when listening on all addresses; https:// with api.tls.cert, else http://; with the path of api.cluster_url" help:"URL at which agents and other schedulers reach this scheduler. Without api.cluster_url, users do too."`
+	PlainHTTP  string `yaml:"plain_http" unset:"a new cluster with tokens needs TLS, unless api.listen is on loopback" help:"What other machines may do without api.tls.cert: allow lets them send tokens, if a proxy or the network encrypts the traffic; first_job lets their agents run tasks that need no credentials, and takes tokens only on loopback. See docs/operators/access.md."`
+	TLS        TLS    `yaml:"tls"`
 }
+
+// The values of API.PlainHTTP.
+const (
+	PlainHTTPAllow    = "allow"
+	PlainHTTPFirstJob = "first_job"
+)
 
 // TLS configures HTTPS for the API.
 type TLS struct {
@@ -73,7 +82,7 @@ type Access struct {
 	Reads    string `yaml:"reads" default:"team" help:"Who may read when access.mode is token: team requires a role in the job's team and stage, authenticated a role in any team, open no credentials. The files and logs of tasks always require a role in the team and stage."`
 	Exec     bool   `yaml:"exec" default:"true" help:"Whether perigee exec may run commands inside of tasks. Set it to false on all schedulers to turn that off. Executors connect back to api.public_url over a WebSocket."`
 	Proxies  string `yaml:"proxies" unset:"none" help:"Reverse proxies whose X-Forwarded-For header is trusted, as addresses or networks separated by commas: 10.0.0.8, 10.1.0.0/16."`
-	Hosts    string `yaml:"hosts" unset:"none" help:"Further host names under which browsers reach the schedulers while access.mode is open, separated by commas: perigee.example.com. The name in api.public_url, host names of schedulers, addresses and names without a dot need not be listed."`
+	Hosts    string `yaml:"hosts" unset:"none" help:"Further host names under which browsers reach the schedulers while access.mode is open, separated by commas: perigee.example.com. The names in api.cluster_url and api.public_url, host names of schedulers, addresses and names without a dot need not be listed."`
 	OIDC     OIDC   `yaml:"oidc"`
 	InitCode string `yaml:"init_code" secret:"true" unset:"random; the leader logs it while there is no token" help:"Code that perigee token init exchanges for the first token: at least 20 characters, the same on all schedulers."`
 }
@@ -108,7 +117,8 @@ func (a Access) RequiresToken() bool { return a.Mode == "token" }
 // Journal configures where state is stored.
 type Journal struct {
 	URL            string       `yaml:"url" default:"file:///var/lib/perigee/journal" help:"Where the state is stored: file:///directory for a single scheduler; zk://host:2181,host:2181,host:2181/path for several schedulers that share a ZooKeeper ensemble."`
-	Credentials    string       `yaml:"credentials" secret:"true" unset:"none" help:"ZooKeeper credentials that protect the znodes, as user:password; the same on all schedulers. Set them in the file or the environment: other users of the machine can see flags."`
+	Credentials    string       `yaml:"credentials" secret:"true" unset:"none" help:"ZooKeeper credentials that protect the znodes, as user:password; the same on all schedulers. A new journal needs them, unless ZooKeeper is on loopback or journal.allow_open is true. Set them in the file or the environment: other users of the machine can see flags."`
+	AllowOpen      bool         `yaml:"allow_open" default:"false" help:"Whether a journal in ZooKeeper may do without journal.credentials, which gives everyone who reaches ZooKeeper full control."`
 	SessionTimeout api.Duration `yaml:"session_timeout" default:"6s" help:"ZooKeeper session timeout: how long the leader may lose contact before a standby takes over."`
 	BackupDir      string       `yaml:"backup_dir" unset:"the directory of the SQLite history, or else the one that contains the journal's directory, or else /var/lib/perigee" help:"Directory in which the first leader of a new release saves a backup, before it upgrades the journal."`
 	TLS            ZooKeeperTLS `yaml:"tls"`
@@ -132,7 +142,7 @@ type Mesos struct {
 
 // Executor configures the process that runs each task on its agent.
 type Executor struct {
-	URL         string    `yaml:"url" unset:"api.public_url followed by /v1/executor/perigee-executor" help:"URL from which agents download perigee-executor. Keep it stable, because Mesos caches by URL. With several schedulers, use their load balancer, so that tasks start while one is down."`
+	URL         string    `yaml:"url" unset:"api.cluster_url, or else api.public_url, followed by /v1/executor/perigee-executor" help:"URL from which agents download perigee-executor. Keep it stable, because Mesos caches by URL."`
 	Path        string    `yaml:"path" unset:"perigee-executor beside the perigee binary, or else that binary itself" help:"The perigee-executor binary that this scheduler serves to agents."`
 	CPUs        float64   `yaml:"cpus" default:"0.01" help:"CPUs for each task's executor, in addition to the task's own. Mesos requires at least 0.01."`
 	Memory      api.Bytes `yaml:"memory" default:"32MiB" help:"Memory for each task's executor, in addition to the task's own. Mesos requires at least 32MiB."`
@@ -193,7 +203,7 @@ func (s StageSettings) ProductionStages() []string {
 // Announce is where ready instances are announced in ZooKeeper.
 type Announce struct {
 	ZooKeeper   string `yaml:"zookeeper" unset:"none" help:"ZooKeeper for the ServerSets of jobs that name only a path: zk://host:2181,host:2181/services."`
-	Credentials string `yaml:"credentials" secret:"true" unset:"none" help:"ZooKeeper credentials for announce.zookeeper, as user:password, the same on all schedulers. Not used for other ensembles that jobs name. Set them in the file or the environment: other users of the machine can see flags."`
+	Credentials string `yaml:"credentials" secret:"true" unset:"journal.credentials if journal.url has all servers of announce.zookeeper, else none" help:"ZooKeeper credentials for announce.zookeeper, as user:password, the same on all schedulers. Not used for other ensembles that jobs name. Set them in the file or the environment: other users of the machine can see flags."`
 	Path        string `yaml:"path" unset:"none, only jobs with announce.serverset are announced" help:"Path of the ServerSets of services that have ports but name no path. {team}, {stage} and {name} stand for those of the job. Aurora used /aurora/{team}/{stage}/{name}."`
 
 	TLS        ZooKeeperTLS `yaml:"tls"`
@@ -334,8 +344,14 @@ func (s *Server) BackupDir() string {
 }
 
 // IsLoopback reports whether the API only accepts connections from this machine.
-func (a API) IsLoopback() bool {
-	host, _, _ := net.SplitHostPort(a.Listen)
+func (a API) IsLoopback() bool { return IsLoopback(a.Listen) }
+
+// IsLoopback reports whether a host, with or without a port, is on loopback.
+func IsLoopback(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		host = address
+	}
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
@@ -355,8 +371,11 @@ func (a API) URL(address net.Addr) string {
 	if a.TLS.Cert != "" {
 		scheme = "https"
 	}
-	return scheme + "://" + net.JoinHostPort(host, port)
+	return scheme + "://" + net.JoinHostPort(host, port) + pathOf(a.ClusterURL)
 }
+
+// SiteURL returns the URL for users, given this scheduler's own.
+func (a API) SiteURL(own string) string { return cmp.Or(strings.TrimRight(a.ClusterURL, "/"), own) }
 
 // Source returns the URL from which agents download the executor, given the API's public URL.
 func (e Executor) Source(publicURL string) string {

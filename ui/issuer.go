@@ -83,7 +83,7 @@ func (s *Server) handleIssuerSignIn(w http.ResponseWriter, r *http.Request) {
 		err = s.saveAttempt(w, state, a)
 	}
 	if err != nil {
-		s.showSignIn(w, r, http.StatusServiceUnavailable, a.To, err.Error())
+		s.showSignIn(w, r, http.StatusServiceUnavailable, signInPage{To: a.To, Problem: err.Error()})
 		return
 	}
 	w.Header().Set("Refresh", "0; url="+address)

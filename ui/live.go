@@ -277,12 +277,15 @@ func (s *Server) handleLive(w http.ResponseWriter, r *http.Request) {
 		case <-s.hub.closed:
 			return
 		case <-alive.C:
+			if s.sessions.hasEnded(v.session) {
+				return
+			}
 			fmt.Fprint(w, ": alive\n\n")
 		case <-tab:
 			s.hub.mu.Lock()
 			fragments, err := view.fragments, view.err
 			s.hub.mu.Unlock()
-			if isTransient(err) {
+			if isTransient(err) || s.sessions.hasEnded(v.session) {
 				return // the tab reconnects
 			}
 			if err != nil {

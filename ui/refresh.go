@@ -98,7 +98,7 @@ func (s *Server) refreshSession(ctx context.Context, sess session) *session {
 	case <-f.done:
 		if f.err == nil {
 			next := f.next
-			next.Since = sess.Since
+			next.ID, next.Since = sess.ID, sess.Since
 			return &next
 		}
 		sess.refreshErr = f.err

@@ -36,6 +36,8 @@ type Options struct {
 	Changes func(ctx context.Context, changed func(Change))
 	// JSON converts a spec from the editor from YAML, within the limits of job files.
 	JSON func(text string) (json.RawMessage, error)
+	// SignOuts stores ended sessions. Without it, signing out only deletes the cookie.
+	SignOuts SignOuts
 	// Issuer signs in visitors without a token. It may be nil.
 	Issuer Issuer
 	// TLS is set if browsers reach the server over HTTPS.
@@ -74,7 +76,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		Options: o, router: mux.NewRouter(), links: newLinkReplacer(o.BasePath), actions: map[string][]*action{},
 	}
-	s.sessions = sessions{secret: o.Secret, secure: o.TLS, basePath: o.BasePath, now: o.Now}
+	s.sessions = sessions{secret: o.Secret, secure: o.TLS, basePath: o.BasePath, now: o.Now, signOuts: o.SignOuts}
 	s.refreshes.byKey = map[[sha256.Size]byte]*tokenExchange{}
 	s.hub = newLiveHub(s)
 	s.manual = manual.NewHandler(o.OpenAPI)

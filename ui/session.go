@@ -7,6 +7,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -33,16 +34,18 @@ const (
 	maxCookies    = 4
 )
 
-// sessions stores the visitor's token in a sealed cookie. Schedulers keep no state, so a session survives
-// failovers. The API checks the token on every request, so a session ends with its token.
+// sessions stores the visitor's token in a sealed cookie. Schedulers store only sign-outs, so a session survives
+// failovers. The API checks the token on every request, so a session also ends with its token.
 type sessions struct {
 	secret   func() []byte
 	secure   bool
 	basePath string // see Options.BasePath
 	now      func() time.Time
+	signOuts SignOuts
 }
 
 type session struct {
+	ID    string    `json:"i"` // the same in all renewals
 	Token string    `json:"t"`
 	Since time.Time `json:"s"` // when the session was last renewed
 	// Refresh is the issuer's refresh token, if it issued one. ReceivedAt is when Token was received.
@@ -88,7 +91,12 @@ func (s *sessions) cipher() (cipher.AEAD, error) {
 
 // unseal returns the content of a sealed cookie, or nil if it is missing or invalid.
 func (s *sessions) unseal(r *http.Request, name string) []byte {
-	sealed, err := base64.RawURLEncoding.DecodeString(cookieValue(r, name))
+	return s.decrypt(name, cookieValue(r, name))
+}
+
+// decrypt undoes seal. It returns nil if the value is invalid.
+func (s *sessions) decrypt(name, value string) []byte {
+	sealed, err := base64.RawURLEncoding.DecodeString(value)
 	if err != nil {
 		return nil
 	}
@@ -115,12 +123,25 @@ func (s *sessions) seal(name string, text []byte) (string, error) {
 
 // open returns the session of a request, or nil if there is no valid one.
 func (s *sessions) open(r *http.Request) *session {
-	if sess, ok := r.Context().Value(sessionKey{}).(*session); ok {
-		return sess
+	sess, ok := r.Context().Value(sessionKey{}).(*session)
+	if !ok {
+		sess = s.read(r)
 	}
+	if s.hasEnded(sess) {
+		return nil
+	}
+	return sess
+}
+
+// read returns the session in the cookie of a request, or nil if it is invalid or has expired.
+func (s *sessions) read(r *http.Request) *session {
 	var out session
 	if json.Unmarshal(inflate(s.unseal(r, s.cookieName())), &out) != nil || s.now().Sub(out.Since) > sessionTTL {
 		return nil
+	}
+	if out.ID == "" { // the cookies of 7f30900c have none
+		sum := sha256.Sum256(fmt.Append(nil, out.Token, out.ReceivedAt.UnixNano()))
+		out.ID = base64.RawURLEncoding.EncodeToString(sum[:])
 	}
 	return &out
 }
@@ -133,7 +154,7 @@ func (s *sessions) isUnreadable(r *http.Request) bool {
 
 // begin starts a session with a token, and with the issuer's refresh token if there is one.
 func (s *sessions) begin(w http.ResponseWriter, token, refresh string) error {
-	sess := session{Token: token, Since: s.now(), Refresh: refresh, ReceivedAt: s.now()}
+	sess := session{ID: rand.Text(), Token: token, Since: s.now(), Refresh: refresh, ReceivedAt: s.now()}
 	err := s.save(w, sess)
 	if err != nil && refresh != "" {
 		sess.Refresh = ""
@@ -270,7 +291,7 @@ func safeRedirectPath(path string) string {
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	to := safeRedirectPath(r.FormValue("to"))
 	if r.Method != http.MethodPost {
-		s.showSignIn(w, r, http.StatusOK, to, "")
+		s.showSignIn(w, r, http.StatusOK, signInPage{To: to})
 		return
 	}
 	problem := ""
@@ -287,21 +308,25 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, to, http.StatusSeeOther)
 		return
 	}
-	s.showSignIn(w, r, http.StatusUnauthorized, to, problem)
+	s.showSignIn(w, r, http.StatusUnauthorized, signInPage{To: to, Problem: problem})
+}
+
+// signInPage is the content of the page that asks visitors to sign in.
+type signInPage struct {
+	To, Problem        string
+	Issuer, IssuerPath string
+	CanRetrySignOut    bool
+	Unended            string // see unendedField
 }
 
 // showSignIn shows the ways to sign in, and why the last attempt failed.
-func (s *Server) showSignIn(w http.ResponseWriter, r *http.Request, status int, to, problem string) {
-	data := struct{ To, Problem, Issuer, IssuerPath string }{To: to, Problem: sentence(problem)}
+func (s *Server) showSignIn(w http.ResponseWriter, r *http.Request, status int, page signInPage) {
+	page.Problem = sentence(page.Problem)
 	if s.Issuer != nil {
-		data.Issuer, data.IssuerPath = s.Issuer.Name(), issuerPath+"?"+url.Values{"to": {to}}.Encode()
+		page.Issuer = s.Issuer.Name()
+		page.IssuerPath = issuerPath + "?" + url.Values{"to": {page.To}}.Encode()
 	}
-	s.render(w, &visit{r: r, ui: s}, status, "sign-in", "Sign in", data)
-}
-
-func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
-	s.sessions.end(w, r)
-	http.Redirect(w, r, "/ui/sign-in", http.StatusSeeOther)
+	s.render(w, &visit{r: r, ui: s}, status, "sign-in", "Sign in", page)
 }
 
 const themeCookie = "perigee-theme"

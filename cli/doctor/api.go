@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"syscall"
 	"time"
+
+	"github.com/perigee-sched/perigee/api/client"
 )
 
 // healthPath is a path at which every scheduler serves a tiny response, without authentication.
@@ -26,7 +28,7 @@ func (d *doctor) checkAPI(ctx context.Context) []Finding {
 	listener, err := net.Listen("tcp", address)
 	if err == nil {
 		if tlsConfig := d.serverTLS(); tlsConfig != nil || d.Config.API.TLS.Cert == "" {
-			d.url = d.Config.API.URL(listener.Addr())
+			d.setURLs(listener.Addr())
 			d.serveStub(listener, tlsConfig)
 		} else {
 			_ = listener.Close() // the certificate must be corrected first
@@ -40,7 +42,8 @@ func (d *doctor) checkAPI(ctx context.Context) []Finding {
 		if addr.IP == nil {
 			addr.IP = net.IPv6unspecified // as listeners report it
 		}
-		d.url, d.schedulerRunning = d.Config.API.URL(addr), true
+		d.setURLs(addr)
+		d.schedulerRunning = true
 		d.findToken(ctx)
 		return []Finding{passed("a scheduler runs at %s", address)}
 	}
@@ -124,4 +127,13 @@ func (d *doctor) findToken(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, client.Timeout)
 	defer cancel()
 	d.token = d.FindToken(ctx, d.url, client.Transport)
+}
+
+// apiClient returns a client for the scheduler that runs here.
+func (d *doctor) apiClient() (*client.Client, error) {
+	peer, err := d.peerClient()
+	if err != nil {
+		return nil, err
+	}
+	return client.New(d.url, client.WithToken(d.token), client.WithHTTPClient(peer))
 }

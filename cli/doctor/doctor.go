@@ -75,6 +75,7 @@ var checks = []struct {
 	{"api", (*doctor).checkAPI},
 	{"public url", (*doctor).checkPublicURL},
 	{"journal", (*doctor).checkJournal},
+	{"exposure", (*doctor).checkExposure},
 	{"schedulers", (*doctor).checkSchedulers},
 	{"quarantine", (*doctor).checkQuarantines},
 	{"artifacts", (*doctor).checkArtifacts},
@@ -117,7 +118,8 @@ type doctor struct {
 	sum              string               // SHA-256 of the executor
 	schedulerRunning bool                 // whether a scheduler runs here
 	token            string               // for that scheduler; may be empty
-	url              string               // of the API
+	url              string               // at which this machine may use tokens
+	publicURL        string               // at which others reach the API
 	members          []lease.Member       // live schedulers
 	records          *journalRecords      // see readJournal
 	reachedMasters   []mesos.Master       // masters that responded

@@ -2,8 +2,6 @@ package doctor
 
 import (
 	"context"
-
-	"github.com/perigee-sched/perigee/api/client"
 )
 
 // checkIdentity reports the leader's status of the issuer, and compares its URL with this configuration.
@@ -12,11 +10,7 @@ func (d *doctor) checkIdentity(ctx context.Context) []Finding {
 	if url == "" || !d.schedulerRunning {
 		return nil
 	}
-	peer, err := d.peerClient()
-	if err != nil {
-		return nil // reported with the API
-	}
-	c, err := client.New(d.url, client.WithToken(d.token), client.WithHTTPClient(peer))
+	c, err := d.apiClient()
 	if err != nil {
 		return nil // reported with the API
 	}

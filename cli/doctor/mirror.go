@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
@@ -81,7 +80,7 @@ func (d *doctor) fetchUnmirrored(ctx context.Context, m *mirror.Mirror) (jobs []
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(d.url, client.WithToken(d.token))
+	c, err := d.apiClient()
 	if err != nil {
 		return nil, err
 	}

@@ -32,9 +32,13 @@ func (d *doctor) checkPublicURL(ctx context.Context) []Finding {
 		return []Finding{failed("correct api.tls.ca; the scheduler's user must be able to read it", "%v", err)}
 	}
 	defer client.CloseIdleConnections()
-	findings := []Finding{d.checkReachable(ctx, client, "api.public_url", d.url)}
-	if source := d.executorHost(); source != "" && source != d.url {
-		findings = append(findings, d.checkReachable(ctx, client, "executor.url", source))
+	findings := []Finding{d.checkReachable(ctx, client, "api.public_url", d.publicURL)}
+	if source := d.executorHost(); source != "" && source != d.publicURL {
+		setting := "executor.url"
+		if source == d.Config.API.SiteURL("") {
+			setting = "api.cluster_url"
+		}
+		findings = append(findings, d.checkReachable(ctx, client, setting, source))
 	}
 	if d.schedulerRunning && findings[0].Status == OK {
 		if f := d.checkReady(ctx, client); f.Status != OK {
@@ -50,7 +54,7 @@ func (d *doctor) executorHost() string {
 	if !d.Config.Executor.IsSelfHosted() {
 		return ""
 	}
-	u, err := url.Parse(d.Config.Executor.Source(d.url))
+	u, err := url.Parse(d.Config.Executor.Source(d.publicURL))
 	if err != nil {
 		return ""
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/storage"
 )
 
@@ -23,6 +24,7 @@ import (
 
 // journalRecords has the records that checks need, by key.
 type journalRecords struct {
+	cluster         *record.Cluster // nil before the first start
 	quarantines     map[string]api.Quarantine
 	agents          map[string]api.Agent
 	jobsWithSources map[string]*record.Job
@@ -50,6 +52,9 @@ func (d *doctor) readJournal(ctx context.Context) *journalRecords {
 
 func (r *journalRecords) Record(key string, value []byte) (err error) {
 	switch {
+	case key == record.KeyCluster:
+		r.cluster = new(record.Cluster)
+		err = migrate.Unmarshal(value, r.cluster)
 	case strings.HasPrefix(key, record.PrefixQuarantine):
 		var q record.Quarantine
 		err = proto.Unmarshal(value, &q)

@@ -12,7 +12,7 @@ func (d *doctor) checkSchedulers(ctx context.Context) []Finding {
 	var findings []Finding
 	reachable := 0
 	for _, m := range d.members {
-		if m.Address == "" || m.Address == d.url {
+		if m.Address == "" || m.Address == d.publicURL {
 			continue
 		}
 		if err := ping(ctx, client, m.Address+healthPath); err != nil {

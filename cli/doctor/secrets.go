@@ -5,7 +5,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 )
 
@@ -29,7 +28,7 @@ func (d *doctor) checkSecrets(ctx context.Context) (findings []Finding) {
 	if !d.schedulerRunning {
 		return findings
 	}
-	c, err := client.New(d.url, client.WithToken(d.token))
+	c, err := d.apiClient()
 	if err != nil {
 		return findings
 	}

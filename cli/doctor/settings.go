@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net"
 	"strings"
 
 	"github.com/perigee-sched/perigee/config"
@@ -46,11 +45,6 @@ func (d *doctor) checkSettings(context.Context) []Finding {
 		message, advice, _ := strings.Cut(w, "; ")
 		findings = append(findings, warning(advice, "%s", message))
 	}
-	if c.Access.RequiresToken() && c.API.TLS.Cert == "" && !c.API.IsLoopback() &&
-		!strings.HasPrefix(c.API.PublicURL, "https://") {
-		findings = append(findings, warning("set api.tls.cert and api.tls.key",
-			"access tokens pass the network unencrypted, because api.public_url is not https"))
-	}
 	if len(findings) == 0 {
 		findings = append(findings, passed("valid"))
 	}
@@ -63,17 +57,9 @@ func isLocalMaster(master string) bool {
 	master = master[strings.LastIndexByte(master, '@')+1:]
 	hosts, _, _ := strings.Cut(master, "/")
 	for _, address := range strings.Split(hosts, ",") {
-		if !isLoopback(strings.TrimSpace(address)) {
+		if !config.IsLoopback(strings.TrimSpace(address)) {
 			return false
 		}
 	}
 	return true
-}
-
-func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		host = address
-	}
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

@@ -169,6 +169,8 @@ func (l *loader) add(key string, m Record) {
 		c.identities.grants[m.Team] = m
 	case *record.Token:
 		c.tokens.byID[m.Id] = m
+	case *record.SignOut:
+		c.tokens.signOuts[m.Session] = m
 	case *record.IdempotentReply:
 		if own, ok := strings.CutPrefix(key, record.PrefixIdempotency); ok {
 			c.requests.idempotency.replies[own] = m
@@ -488,7 +490,7 @@ func newCore(cfg Config) *Core {
 	c.webhooks = webhooks{
 		state: s, maxPerTeam: cfg.WebhooksPerTeam, maxTotal: cfg.MaxWebhooks, byID: map[string]*webhook{},
 	}
-	c.tokens = tokens{ledger: &s.ledger, byID: map[string]*record.Token{}}
+	c.tokens = tokens{ledger: &s.ledger, byID: map[string]*record.Token{}, signOuts: map[string]*record.SignOut{}}
 	c.requests = requests{state: s, quarantines: &c.quarantines, retention: &c.retention, tasks: &c.tasks,
 		runs: &c.runs, workflows: &c.workflows, pools: &c.pools, services: &c.services, rollouts: &c.rollouts,
 		holds: &c.holds, stops: &c.stops, quotas: &c.quotas, secrets: &c.secrets, jobs: &c.jobs, deploys: &c.deploys,

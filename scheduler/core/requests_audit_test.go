@@ -129,7 +129,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 		case "PlanJobs": // changes nothing
 		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets", "StageInputs",
 			"NoteSigningKey", "ReportAttention", "ReportRenewals", "ReportAPIURLs", "SetTrust", "Autoscale",
-			"ReportSources",
+			"ReportSources", "SignOut",
 			"ReportPreflight":
 			// The scheduler's own.
 			require.False(t, a.seen[op], op)

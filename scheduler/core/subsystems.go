@@ -428,7 +428,8 @@ type webhooks struct {
 // tokens holds the API tokens, including expired and revoked ones that are still kept.
 type tokens struct {
 	*ledger
-	byID map[string]*record.Token
+	byID     map[string]*record.Token
+	signOuts map[string]*record.SignOut // by session
 }
 
 // requests executes each user request once and writes the audit log.

@@ -32,8 +32,10 @@ func (p *process) limits() httpapi.Limits {
 func (p *process) hosts() []string {
 	listen, _, _ := net.SplitHostPort(p.Config.API.Listen) // already validated
 	hosts := append(p.Config.Access.HostNames(), listen)
-	if u, err := url.Parse(p.url); err == nil {
-		hosts = append(hosts, u.Hostname())
+	for _, address := range []string{p.url, p.siteURL()} {
+		if u, err := url.Parse(address); err == nil {
+			hosts = append(hosts, u.Hostname())
+		}
 	}
 	if name, err := os.Hostname(); err == nil {
 		hosts = append(hosts, name)

@@ -144,10 +144,15 @@ type process struct {
 	api          *httpapi.Server
 	renewals     problemscan.Renewals
 	ui           *ui.Server
+
+	protectFailure atomic.Pointer[string] // why protectJournal has not succeeded
 }
 
 // open acquires everything that can fail: ports, files, locks.
 func (p *process) open(ctx context.Context) error {
+	if err := p.refuseOpenNewCluster(ctx); err != nil {
+		return err
+	}
 	p.users = usersOf(p.Config)
 	p.users.logWarnings(p.Config, p.Log)
 	executor, err := OpenExecutor(p.Config.Executor)
@@ -276,7 +281,11 @@ func (p *process) open(ctx context.Context) error {
 		TLS:             apiTLS, PeerTLS: peerTLS, Access: p.access(), Limits: p.limits(),
 		InitCode: cmp.Or(p.Config.Access.InitCode, rand.Text()),
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	p.api.Finder().Exposures = p.exposures
+	return nil
 }
 
 // connect creates the driver of a leadership.
@@ -378,7 +387,7 @@ func (p *process) run(ctx context.Context) error {
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.TokenUses().Run}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", scanner.Run}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
 		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
-		{"sources", p.api.Sources().Run},
+		{"sources", p.api.Sources().Run}, {"journal protection", p.protectJournal},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

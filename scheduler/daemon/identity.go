@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,7 +19,7 @@ import (
 func (p *process) openIssuer(registry *prometheus.Registry) error {
 	if c := p.Config.Identity; c.Issuer != "" {
 		p.issuer = identity.New(identity.Options{
-			URL: c.Issuer, APIURL: cmp.Or(c.APIURL, p.url), Cluster: p.Config.Cluster,
+			URL: c.Issuer, APIURL: c.APIURL, Cluster: p.Config.Cluster,
 			TTL: c.TTL.Std(), RotationDelay: c.RotationDelay.Std(), Keys: p.keys, Now: p.now,
 		})
 	}

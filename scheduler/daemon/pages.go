@@ -27,7 +27,8 @@ func (p *process) withUI(api http.Handler) (http.Handler, error) {
 	}
 	p.ui, err = ui.New(ui.Options{
 		API: api, Role: func(operation string) access.Role { return p.api.RoleOf(operation) },
-		TLS: strings.HasPrefix(p.url, "https:"), BasePath: p.basePath(), Log: p.Log.With("part", "ui"), Now: p.Now,
+		TLS: strings.HasPrefix(p.siteURL(), "https:"), BasePath: p.basePath(),
+		Log: p.Log.With("part", "ui"), Now: p.Now, SignOuts: signOuts{p},
 		Secret: func() []byte { return p.engine.View().Cluster().GetSecret() },
 		Loaded: func(ctx context.Context) error {
 			_, err := p.engine.Await(ctx, func(v *engine.View) bool { return v.Loaded })
@@ -39,14 +40,27 @@ func (p *process) withUI(api http.Handler) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return stripBasePath(p.basePath(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	site := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if ui.Owns(r) {
 			p.ui.ServeHTTP(w, r)
 		} else {
 			api.ServeHTTP(w, r)
 		}
-	})), nil
+	})
+	return stripBasePath(p.basePath(), p.guardPlainHTTP(site)), nil
 }
+
+// siteURL returns the URL for users, as in links.
+func (p *process) siteURL() string { return p.Config.API.SiteURL(p.url) }
+
+// signOuts implements ui.SignOuts with components that are created after the web interface.
+type signOuts struct{ p *process }
+
+func (s signOuts) SignOut(ctx context.Context, session string, keepFor time.Duration) error {
+	return s.p.api.SignOut(ctx, session, keepFor)
+}
+
+func (s signOuts) IsSignedOut(session string) bool { return s.p.engine.View().IsSignedOut(session) }
 
 // followRetryDelay is how long watchChanges waits before it retries, after an error because the journal is not loaded
 // yet or events were dropped.

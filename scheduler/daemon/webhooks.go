@@ -44,7 +44,7 @@ func (p *process) openWebhooks(registry *prometheus.Registry) error {
 	}
 	p.webhooks = webhook.New(webhook.Options{
 		Engine: p.engine, Backlog: p.backlog(), Cluster: p.Config.Cluster, RetryFor: c.RetryFor.Std(),
-		Proxy: c.ProxyURL(), UserAgent: "perigee/" + build.Version, Site: p.url, Mail: mail,
+		Proxy: c.ProxyURL(), UserAgent: "perigee/" + build.Version, Site: p.siteURL(), Mail: mail,
 		Targets: webhook.Targets{RejectPrivate: c.RejectPrivate(), Allowed: networks},
 		OnAttempt: func(outcome string, took time.Duration) {
 			attempts.WithLabelValues(outcome).Observe(took.Seconds())

@@ -132,6 +132,8 @@ func (c *caller) seesEvent(e *record.Event) bool {
 		return c.mayAudit(e.Job, e.GetAudit().GetTeam())
 	case e.Job != "":
 		return c.sees(e.Job)
+	case kind == "attention" && api.AttentionReason(e.Reason).IsForAdmins():
+		return c.mayAdminister(access.AllTeams, nil)
 	case kind == "deploy_group":
 		return c.seesAll() ||
 			len(e.About) > 0 && !slices.ContainsFunc(e.About, func(job string) bool { return !c.sees(job) })

@@ -38,6 +38,8 @@ func (s summaryScope) hasRepository(name string) bool {
 // lacksProblem reports whether a problem that is not a job's is outside the scope. Agents belong to no team.
 func (s summaryScope) lacksProblem(a api.Attention) bool {
 	switch {
+	case a.Reason.IsForAdmins() && !s.caller.mayAdminister(access.AllTeams, nil):
+		return true
 	case s.team == "":
 		return false
 	case a.DeployGroup != "":

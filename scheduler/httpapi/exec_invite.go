@@ -3,17 +3,12 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"github.com/coder/websocket"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/execstream"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
@@ -46,14 +41,11 @@ func (s *inviter) invite(ctx context.Context, i execstream.Invitation) error {
 	if s.Scheduler.View().Leads {
 		return s.sendInvitation(i)
 	}
-	leader := s.Scheduler.Leader()
-	if leader == "" {
-		return errors.New("no scheduler leads")
+	query := url.Values{"task": {i.Task}, "scheduler": {i.Scheduler}, "ticket": {i.Ticket}}
+	if i.Files {
+		query.Set("files", "true")
 	}
-	if err := s.forwardInvitation(ctx, leader, i); err != nil {
-		return fmt.Errorf("ask the leader, %s: %w", leader, err)
-	}
-	return nil
+	return s.postToLeader(ctx, invitationsPath, query)
 }
 
 // sendInvitation signs an invitation and passes it to Mesos.
@@ -71,32 +63,6 @@ func (s *inviter) sendInvitation(i execstream.Invitation) error {
 		Agent: t.Agent, Executor: t.Executor(), Data: i.Sign(core.ExecKey(v.Cluster(), t.Id)),
 	})
 	return nil
-}
-
-// forwardInvitation puts the invitation in the query, because the proof of identity signs only the URL.
-func (s *inviter) forwardInvitation(ctx context.Context, leader string, i execstream.Invitation) error {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	query := url.Values{"task": {i.Task}, "scheduler": {i.Scheduler}, "ticket": {i.Ticket}}
-	if i.Files {
-		query.Set("files", "true")
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, leader+invitationsPath+"?"+query.Encode(), nil)
-	if err != nil {
-		return err
-	}
-	s.signRequest(r, "")
-	resp, err := s.transport.RoundTrip(r)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNoContent {
-		return nil
-	}
-	var p api.Problem
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxSmallBody)).Decode(&p) // only for the message
-	return errors.New(cmp.Or(p.Detail, resp.Status))
 }
 
 // receiveInvitation sends a standby's invitation.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -62,7 +63,7 @@ func (s identityHandlers) taskTokens(ctx context.Context, req *api.IdentityToken
 			withKind("conflict")
 	}
 	out := &api.IdentityTokens{
-		Tokens: map[string][]byte{}, TTL: api.Duration(s.Issuer.TTL), Key: s.Keys().Proof(key), API: s.Issuer.APIURL,
+		Tokens: map[string][]byte{}, TTL: api.Duration(s.Issuer.TTL), Key: s.Keys().Proof(key), API: s.taskAPI(),
 	}
 	audiences := spec.Spec.Identity.Tokens(s.Issuer.URL)
 	for file, audience := range audiences {
@@ -84,4 +85,20 @@ func (s identityHandlers) taskTokens(ctx context.Context, req *api.IdentityToken
 	}
 	_, _, err := s.Scheduler.Do(ctx, core.Request{Op: read})
 	return out, err
+}
+
+// taskAPI returns the PERIGEE_API of a task that starts now: the shared URL, or else the URLs of all schedulers,
+// including those that are only restarting.
+func (s identityHandlers) taskAPI() string {
+	if s.Issuer.APIURL != "" {
+		return s.Issuer.APIURL
+	}
+	status := s.Scheduler.Status()
+	urls := []string{status.Address}
+	for _, m := range slices.Concat(status.Schedulers, s.monitor.Absent(status.Schedulers)) {
+		if m.Address != "" && !slices.Contains(urls, m.Address) {
+			urls = append(urls, m.Address)
+		}
+	}
+	return strings.Join(urls, ",")
 }

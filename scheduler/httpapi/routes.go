@@ -70,6 +70,7 @@ func (r routes) rawRoutes() {
 	r.handleRaw(operation{id: "sign-download", route: "POST " + api.DownloadPath, perm: anyone, unlimited: true},
 		s.serveSignedDownload)
 	r.handleRaw(operation{id: "note-token-uses", route: "POST " + tokenUsesPath, perm: otherSchedulers}, r.uses.receive)
+	r.handleRaw(operation{id: "note-sign-out", route: "POST " + signOutsPath, perm: otherSchedulers}, r.receiveSignOut)
 	r.handleRaw(operation{id: "get-usage-buckets", route: "GET " + usageBucketsPath, perm: otherSchedulers,
 		servedBy: thisScheduler}, usageHandlers{r.handlerDeps}.serveBuckets)
 }

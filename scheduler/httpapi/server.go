@@ -171,7 +171,6 @@ const shutdownGrace = 10 * time.Second
 // Run serves on l, which it closes, until ctx ends. Then it ends all streams, finishes the other
 // requests, and returns nil.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
-	s.warnIfExposed(l.Addr())
 	server := &http.Server{
 		Handler:           s.Handler(),
 		ReadHeaderTimeout: 10 * time.Second,
@@ -211,20 +210,6 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	s.transport.CloseIdleConnections()
 	(&http.Client{Transport: s.Stores}).CloseIdleConnections()
 	return nil
-}
-
-// warnIfExposed logs a warning if the API, listening on address, is open to others on the network.
-func (s *handlerDeps) warnIfExposed(address net.Addr) {
-	tcp, ok := address.(*net.TCPAddr)
-	switch {
-	case !ok || tcp.IP.IsLoopback():
-	case s.Access == nil:
-		s.Log.Warn("the API has no authentication, and listens on an address that other machines reach: "+
-			"whoever reaches it may run anything on the cluster", "address", address.String())
-	case s.TLS == nil:
-		s.Log.Warn("the API speaks plain HTTP on an address that other machines reach: tokens can be intercepted; "+
-			"set api.tls.cert, unless a proxy in front speaks TLS", "address", address.String())
-	}
 }
 
 // RoleOf returns the role that an operation requires.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -14,7 +15,7 @@ import (
 // maxAPIAbsence is how long the scheduler that a task's PERIGEE_API names may be away, as for a reboot.
 const maxAPIAbsence = 5 * time.Minute
 
-// apiURLScan finds the tasks whose PERIGEE_API is neither identity.api_url nor the address of a scheduler.
+// apiURLScan finds the tasks whose PERIGEE_API has neither identity.api_url nor the address of a scheduler.
 type apiURLScan struct {
 	absentSince map[string]time.Time // by URL
 }
@@ -26,6 +27,7 @@ func (s *Scanner) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (
 		return nil
 	}
 	current, possible := s.apiURLs()
+	isCurrent := func(url string) bool { return slices.Contains(current, url) }
 	v.Tasks("", func(t *record.Task) bool {
 		if t.State != record.TaskState_TASK_STATE_RUNNING || !s.usesAPI(v, t) {
 			return true
@@ -36,7 +38,7 @@ func (s *Scanner) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (
 		}
 		lost := ""
 		for _, url := range t.ApiUrls {
-			if slices.Contains(current, url) {
+			if slices.ContainsFunc(strings.Split(url, ","), isCurrent) {
 				continue
 			}
 			scan.absentSince[url] = cmp.Or(previous[url], now)
@@ -55,12 +57,12 @@ func (s *Scanner) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (
 // apiURLs returns the URLs that lead to the API now, and those that a recent leader may have given to a task.
 func (s *Scanner) apiURLs() (current, possible []string) {
 	status := s.Scheduler.Status()
-	current = []string{s.Finder.Issuer.APIURL}
+	current = []string{status.Address}
 	for _, m := range status.Schedulers {
 		current = append(current, m.Address)
 	}
-	if hasSharedURL := s.Finder.Issuer.APIURL != status.Address; hasSharedURL {
-		return append(current, status.Address), []string{s.Finder.Issuer.APIURL}
+	if shared := s.Finder.Issuer.APIURL; shared != "" {
+		return append(current, shared), []string{shared}
 	}
 	possible = slices.Clone(current)
 	for _, m := range s.Absent(status.Schedulers) {

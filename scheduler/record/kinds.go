@@ -40,6 +40,7 @@ var kinds = map[string]func() Message{
 	PrefixRunGroup:      empty[RunGroup],
 	PrefixSealed:        empty[Sealed],
 	PrefixSecret:        empty[Secret],
+	PrefixSignOut:       empty[SignOut],
 	PrefixStop:          empty[Stop],
 	PrefixTask:          empty[Task],
 	PrefixToken:         empty[Token],

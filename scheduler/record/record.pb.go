@@ -743,6 +743,7 @@ type Cluster struct {
 	FirstVersion    string                 `protobuf:"bytes,190,opt,name=first_version,proto3" json:"first_version,omitempty"`    // of the scheduler that created the cluster; empty up to 102349f9
 	RecordVersion   uint32                 `protobuf:"varint,200,opt,name=record_version,proto3" json:"record_version,omitempty"` // of the state's records: see record.Version; 0 up to 7f30900c
 	AbsentAgents    []*AbsentAgents        `protobuf:"bytes,230,rep,name=absent_agents,proto3" json:"absent_agents,omitempty"`    // those with unconfirmed tasks, as of the master's last list
+	CreatedOpen     bool                   `protobuf:"varint,320,opt,name=created_open,proto3" json:"created_open,omitempty"`     // by a release up to 7f30900c, which took tokens over plain HTTP from everywhere
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -873,6 +874,13 @@ func (x *Cluster) GetAbsentAgents() []*AbsentAgents {
 		return x.AbsentAgents
 	}
 	return nil
+}
+
+func (x *Cluster) GetCreatedOpen() bool {
+	if x != nil {
+		return x.CreatedOpen
+	}
+	return false
 }
 
 // AbsentAgents are agents that lost their connection to the master together. After a failover of the master, that is
@@ -5195,7 +5203,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xed\x04\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x92\x05\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -5212,7 +5220,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\x12%\n" +
 	"\rfirst_version\x18\xbe\x01 \x01(\tR\rfirst_version\x12'\n" +
 	"\x0erecord_version\x18\xc8\x01 \x01(\rR\x0erecord_version\x12F\n" +
-	"\rabsent_agents\x18\xe6\x01 \x03(\v2\x1f.perigee.record.v1.AbsentAgentsR\rabsent_agentsJ\x04\b\b\x10\t\"v\n" +
+	"\rabsent_agents\x18\xe6\x01 \x03(\v2\x1f.perigee.record.v1.AbsentAgentsR\rabsent_agents\x12#\n" +
+	"\fcreated_open\x18\xc0\x02 \x01(\bR\fcreated_openJ\x04\b\b\x10\t\"v\n" +
 	"\fAbsentAgents\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1a\n" +
 	"\bsuffixes\x18\x02 \x03(\tR\bsuffixes\x12\x14\n" +

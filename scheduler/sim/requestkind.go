@@ -172,6 +172,7 @@ func (u *users) adminOp() core.Op {
 	return pick[core.Op](u.w,
 		core.InitToken{Token: t}, core.CreateToken{Token: t}, core.RevokeToken{ID: t.Id},
 		core.UseTokens{Uses: []core.TokenUse{{ID: t.Id, At: u.w.now.UnixMilli()}}},
+		core.SignOut{Session: t.Id, KeepFor: 1000},
 		core.ReportAttention{Changes: []core.AttentionChange{{
 			Attention: api.Attention{Job: u.anyTask().GetJob(), Reason: api.AttentionTasksFailing, Message: "sim"}}}},
 		core.ReportRenewals{Changes: []core.RenewalChange{{Task: task, Overdue: true}}}, core.SetTrust{},

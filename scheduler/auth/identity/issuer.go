@@ -38,7 +38,7 @@ type State interface {
 // Options configure an Issuer.
 type Options struct {
 	URL           string // of the issuer; also the audience of Perigee's API
-	APIURL        string // at which tasks reach the API
+	APIURL        string // at which tasks reach the API; "" if the schedulers share none
 	Cluster       string
 	TTL           time.Duration
 	RotationDelay time.Duration // between the publication of a key and its first token

@@ -11,9 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	plaintext "github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/scheduler/auth/identity"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -24,6 +26,8 @@ type Finder struct {
 	Issuer *identity.Issuer
 	// MarathonProblem returns why Marathon's API does not list a job as its labels ask, or "". It may be nil.
 	MarathonProblem func(job string) string
+	// Exposures returns what this scheduler's configuration leaves open to the network. It may be nil.
+	Exposures func(*engine.View) []api.Attention
 }
 
 // maxMessage limits the message about a problem, in bytes.

@@ -37,6 +37,8 @@ func Unmarshal(value []byte, m record.Message) error {
 // release reads, which restores the backups that a standby makes while it still leads.
 func Record(m record.Message) {
 	switch m := m.(type) {
+	case *record.Cluster:
+		m.CreatedOpen = m.CreatedOpen || m.RecordVersion == 0
 	case *record.Task:
 		upgradeTask(m)
 	case *record.Event:

@@ -63,6 +63,9 @@ func CreateCluster(ctx context.Context, c *config.Server, log *slog.Logger) (cre
 	if s.ZooKeeper == nil {
 		return false, s.wrapError(errors.New("a scheduler makes a journal in a directory by itself"))
 	}
+	if err := s.refuseOpenJournal(ctx); err != nil {
+		return false, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if created, err = journalzk.Create(ctx, s.ZooKeeper, c.Cluster); err != nil {
@@ -112,6 +115,11 @@ func (s *Storage) Open(ctx context.Context, mode Mode) (Journal, error) {
 			return nil, err
 		}
 		return j, nil
+	}
+	if mode != Join {
+		if err := s.refuseOpenJournal(ctx); err != nil {
+			return nil, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
