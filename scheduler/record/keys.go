@@ -15,6 +15,7 @@ const Version = 1
 const (
 	KeyCluster     = "cluster"
 	KeyLeader      = "leader"
+	KeyLeaderships = "leaderships"
 	KeySigningKeys = "signingkeys"
 	KeyWebhookTail = "webhooktail"
 	KeyFirehose    = "firehose" // a WebhookCursor with this id
