@@ -57,6 +57,8 @@ type Definition struct {
 	Workflow *WorkflowContext `json:"workflow,omitempty"`
 	// HasTeardowns is set for all tasks of a workflow with teardowns. They report their values however they end.
 	HasTeardowns bool `json:"has_teardowns,omitempty"`
+	// User is set if the task runs as its stage's own user. Spec.User then has its ID.
+	User *StageUser `json:"user,omitempty"`
 	// Defaults is the edition that Spec was filled in with.
 	Defaults DefaultsEdition `json:"defaults,omitempty"`
 	// Spec of the deploy, with defaults filled in.

@@ -114,12 +114,16 @@ func reportLatency(b *testing.B, took []time.Duration) {
 // launched right after the last update of the previous one. It also reports the resident memory of the
 // waiting executor.
 func BenchmarkExecutor_NextLaunchToMainProcess(b *testing.B) {
-	for name, artifacts := range map[string][]api.Artifact{"bare": nil, "cached-8MiB": {writeArtifact(b, 8<<20)}} {
+	for name, artifacts := range map[string][]api.Artifact{
+		"bare": nil, "named-user": nil, "cached-8MiB": {writeArtifact(b, 8<<20)},
+	} {
 		b.Run(name, func(b *testing.B) {
 			d := batch("task-0", "/bin/date +%s%N")
 			d.Spec.Artifacts = artifacts
-			if os.Getuid() == 0 {
+			if os.Getuid() == 0 && name == "named-user" {
 				d.Spec.User = "nobody"
+			} else if os.Getuid() == 0 {
+				d = asStageUser(d)
 			}
 			r := start(b, d, option{plain: true})
 			var took []time.Duration

@@ -242,6 +242,10 @@ func (t *task) mountShared() error {
 // process runs directly on the agent: otherwise, a guest's setuid file in the sandbox would give it another user's
 // privileges. In all other cases, each image uses its own user.
 func (t *task) guestUser(image *api.ImageConfig) (rootfs.Account, error) {
+	if t.definition.User != nil {
+		a := rootfs.Account{User: t.user, Home: t.sandbox()}
+		return a, a.AddToImage()
+	}
 	if t.definition.Image == nil || t.definition.Spec.User != "" {
 		a, err := rootfs.LookupAccount(strconv.Itoa(int(t.user.UID)))
 		a.User = t.user

@@ -30,6 +30,8 @@ type shared struct {
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
 	termination *process.Termination // see overruleIfTerminated
 
+	sharedAccounts *accountNamespace // nil until a task has needed it
+
 	maxFree int64 // the most bytes that the sandbox's disk had available at the end of a task
 	pex     sharedPEXRoot
 

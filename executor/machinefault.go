@@ -4,12 +4,15 @@ import (
 	"errors"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
-// isMachineFault reports whether an error is one of the agent's disks, at a time when no process of the job can have
-// caused it. Processes start only once the logs are open.
+// isMachineFault reports whether an error is one of the agent's disks or accounts, at a time when no process of the job
+// can have caused it. Processes start only once the logs are open.
 func (t *task) isMachineFault(err error) bool {
-	return t.logs == nil && isDiskFault(err, t.containerSandbox())
+	_, isIDTaken := errors.AsType[*rootfs.IDTakenError](err)
+	return t.logs == nil && (isIDTaken || isDiskFault(err, t.containerSandbox()))
 }
 
 // isDiskFault reports whether an error shows a full, damaged or read-only disk. EDQUOT does not: the quota is the

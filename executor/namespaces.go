@@ -112,7 +112,7 @@ func (t *task) closeNamespaces() {
 	if t.isolation.Network != nil {
 		_ = t.isolation.Network.Close()
 	}
-	if t.thread != nil {
+	if keepsThread := t.closeAccounts(); t.thread != nil && !keepsThread {
 		t.thread.Close()
 	}
 	if !t.hasLayer {

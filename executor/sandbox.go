@@ -78,7 +78,9 @@ func (t *task) chooseUser(ctx context.Context) (process.User, error) {
 	}
 	own := process.CurrentUser()
 	user, name := own, t.definition.Spec.User
-	if name != "" && name != own.Name {
+	if u := t.definition.User; u != nil {
+		user, name = stageUser(u), u.Name
+	} else if name != "" && name != own.Name {
 		var err error
 		if user, err = t.children.LookupUser(ctx, name); err != nil {
 			return user, err

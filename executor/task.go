@@ -79,7 +79,8 @@ type task struct {
 	siblings sync.Map // execserver.Sibling by the name of a running sidecar, or "" for the main process
 
 	isolation    process.Isolation
-	thread       *process.Thread   // in the task's namespaces; nil unless it is confined or has an overlay
+	thread       *process.Thread   // in the task's namespaces; nil unless it is confined, or has accounts or an overlay
+	accounts     *accountNamespace // nil unless it runs as its stage's user
 	hasLayer     bool              // its changes to the image go to a layerStore
 	sharedInit   *process.Process  // see startSharedInit
 	initSignals  *os.File          // numbers of the signals that sharedInit gets
@@ -264,6 +265,9 @@ func (t *task) provision(ctx context.Context) error {
 		if err := t.openNamespaces(); err != nil {
 			return err
 		}
+	}
+	if err := t.provideAccount(); err != nil {
+		return err
 	}
 	if err := t.writeSecrets(); err != nil {
 		return err

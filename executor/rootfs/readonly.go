@@ -34,11 +34,11 @@ func MakeReadOnly() error {
 }
 
 // remount makes a mount read-only or, if readOnly is 0, writable. It keeps the mount's other restrictions.
-func remount(point string, readOnly uintptr) error {
+func remount(point string, flags uintptr) error {
 	var stat unix.Statfs_t
 	err := unix.Statfs(point, &stat)
 	if err == nil {
-		err = unix.Mount("", point, "", unix.MS_REMOUNT|unix.MS_BIND|restrictions(&stat)|readOnly, "")
+		err = unix.Mount("", point, "", unix.MS_REMOUNT|unix.MS_BIND|restrictions(&stat)|flags, "")
 	}
 	if err != nil {
 		return fmt.Errorf("remount %s: %w", point, err)
