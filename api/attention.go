@@ -34,6 +34,8 @@ func (a Attention) Subject() string {
 		return "API"
 	case a.Reason == AttentionJournalOpen:
 		return "journal"
+	case a.Reason == AttentionUserShared:
+		return "Unix users"
 	case a.Host != "":
 		return "agent " + a.Host
 	case a.Reason == AttentionAgentSuspect:
@@ -89,6 +91,8 @@ const (
 	AttentionRepositoryFailing AttentionReason = "repository_failing" // the newest commit is not deployed
 	// a task runs with an executor whose protocol is no longer supported
 	AttentionExecutorUnsupported AttentionReason = "executor_unsupported"
+	// jobs of several teams run as one Unix user, which no operator has chosen
+	AttentionUserShared AttentionReason = "user_shared"
 	// tasks cannot get identity tokens, or the issuer's URL serves the wrong keys
 	AttentionIdentityFailing AttentionReason = "identity_failing"
 	// several jobs fail on an agent far more often than elsewhere, so it is a last resort

@@ -49,7 +49,8 @@ func nounSections(a *app) []section {
 			auditNoun(a)}},
 		{"Cluster", []*cobra.Command{agentNoun(a), alsoVerb(schedulerCommand(a)), holdNoun(a), quarantineCommand(a),
 			stateCommand(a)}},
-		{"Access", []*cobra.Command{contextCommand(a), tokenCommand(a), identityCommand(a), quotaCommand(a)}},
+		{"Access", []*cobra.Command{contextCommand(a), tokenCommand(a), identityCommand(a), quotaCommand(a),
+			userCommand(a)}},
 	}
 }
 

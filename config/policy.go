@@ -2,7 +2,9 @@ package config
 
 import (
 	"fmt"
+	"math"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -14,7 +16,9 @@ import (
 
 // Jobs restricts the users that jobs run as, and where their code comes from.
 type Jobs struct {
-	Users         string `yaml:"users" unset:"none, every job may run as any user" help:"Unix users of jobs: JOBS=USER, or JOBS=USER+USER, separated by commas. The first entry that matches a job applies, and its first user is the default. {team} and {stage} stand for those of the job. Jobs in images need a numeric ID, or UID:GID. A job's group must be a listed ID or pair too. Jobs without an entry run as defaults.user. For example shop/prod/*=shop+2001, */*/*={team}-{stage}. See docs/operators/teams.md."`
+	Users         string `yaml:"users" unset:"none" help:"Accounts of the agents that jobs run as, in place of their stage's own user: JOBS=USER, or JOBS=USER+USER, separated by commas. The first entry that matches a job applies, and its first user is the default. {team} and {stage} stand for those of the job. Jobs in images need a numeric ID, or UID:GID. A job's group must be a listed ID or pair too. For example shop/prod/*=shop+2001, */*/*={team}-{stage}. See docs/operators/teams.md."`
+	GrantedUsers  string `yaml:"granted_users" unset:"none" help:"Accounts of the agents that jobs outside images may name in their field user, written like jobs.users. Every entry that matches applies, and none changes a default. Only needed with access.mode token or jobs.users. For example shop/prod/*=www-data."`
+	UserIDs       string `yaml:"user_ids" default:"70000-99999" help:"Range from which each team and stage gets the ID of its own Unix user and group. No account on an agent may have one of them. IDs are never reused."`
 	Registries    string `yaml:"registries" unset:"none, all are allowed" help:"Registries that images may come from, separated by commas: HOST or HOST/PATH for all jobs, JOBS=HOST/PATH for some. For example registry.example.com, */devel/*=docker.io/library."`
 	ArtifactHosts string `yaml:"artifact_hosts" unset:"none, all are allowed" help:"Hosts that artifacts may come from, written like jobs.registries. *.example.com stands for all subdomains, and file for file:// URIs. For example artifacts.example.com, file/opt/pex."`
 
@@ -32,8 +36,36 @@ var userTemplate = lazyregexp.New(`^([A-Za-z0-9_.]|\{team\}|\{stage\})([A-Za-z0-
 var userWithGroup = lazyregexp.New(`^[0-9]{1,10}:[0-9]{1,10}$`)
 
 // UserRules parses Users. In a validated configuration there is no error.
-func (j Jobs) UserRules() (rules []UserRule, err error) {
-	for _, text := range strict.Split(j.Users) {
+func (j Jobs) UserRules() ([]UserRule, error) { return parseUserRules(j.Users) }
+
+// UserGrants parses GrantedUsers. In a validated configuration there is no error.
+func (j Jobs) UserGrants() ([]UserRule, error) { return parseUserRules(j.GrantedUsers) }
+
+// The bounds of UserIDs. Lower IDs are the system's, and many programs take higher ones for negative.
+const (
+	minUserID = 1000
+	maxUserID = math.MaxInt32
+)
+
+// UserIDRange parses UserIDs. In a validated configuration there is no error.
+func (j Jobs) UserIDRange() (first, last uint32, err error) {
+	from, to, _ := strings.Cut(j.UserIDs, "-")
+	low, lowErr := strconv.ParseUint(strings.TrimSpace(from), 10, 32)
+	high, highErr := strconv.ParseUint(strings.TrimSpace(to), 10, 32)
+	const nobody, invalid = 65534, 65535 // the second is -1 in 16 bits
+	switch {
+	case lowErr != nil || highErr != nil || low > high:
+		return 0, 0, fmt.Errorf("%q is not a range of IDs: write it as 70000-99999", j.UserIDs)
+	case low < minUserID || high > maxUserID:
+		return 0, 0, fmt.Errorf("%q must lie between %d and %d", j.UserIDs, minUserID, maxUserID)
+	case low <= invalid && high >= nobody:
+		return 0, 0, fmt.Errorf("%q must not include %d or %d, which Linux reserves", j.UserIDs, nobody, invalid)
+	}
+	return uint32(low), uint32(high), nil
+}
+
+func parseUserRules(setting string) (rules []UserRule, err error) {
+	for _, text := range strict.Split(setting) {
 		jobs, users, ok := strings.Cut(text, "=")
 		if !ok {
 			return nil, fmt.Errorf("%q does not say which user is for which jobs: write it as shop/prod/*=shop", text)
@@ -112,6 +144,10 @@ func checkJobPattern(pattern string) error {
 func (c *checker) checkJobs(j Jobs) {
 	_, err := j.UserRules()
 	c.require(err == nil, "jobs.users", "%v", err)
+	_, err = j.UserGrants()
+	c.require(err == nil, "jobs.granted_users", "%v", err)
+	_, _, err = j.UserIDRange()
+	c.require(err == nil, "jobs.user_ids", "%v", err)
 	_, err = SourceRules(j.Registries)
 	c.require(err == nil, "jobs.registries", "%v", err)
 	_, err = SourceRules(j.ArtifactHosts)

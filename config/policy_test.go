@@ -36,3 +36,17 @@ func TestSourceRules(t *testing.T) {
 		require.Error(t, err, text)
 	}
 }
+
+func TestUserIDRange(t *testing.T) {
+	t.Parallel()
+	first, last, err := Jobs{UserIDs: "70000 - 99999"}.UserIDRange()
+	require.NoError(t, err)
+	require.Equal(t, []uint32{70000, 99999}, []uint32{first, last})
+	for text, want := range map[string]string{
+		"70000": "is not a range", "9-8": "is not a range", "0-5000": "must lie between 1000 and 2147483647",
+		"70000-2147483648": "must lie between", "60000-70000": "must not include 65534",
+	} {
+		_, _, err := Jobs{UserIDs: text}.UserIDRange()
+		require.ErrorContains(t, err, want, text)
+	}
+}

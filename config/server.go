@@ -146,7 +146,7 @@ type Executor struct {
 	Path        string    `yaml:"path" unset:"perigee-executor beside the perigee binary, or else that binary itself" help:"The perigee-executor binary that this scheduler serves to agents."`
 	CPUs        float64   `yaml:"cpus" default:"0.01" help:"CPUs for each task's executor, in addition to the task's own. Mesos requires at least 0.01."`
 	Memory      api.Bytes `yaml:"memory" default:"32MiB" help:"Memory for each task's executor, in addition to the task's own. Mesos requires at least 32MiB."`
-	AllowRoot   bool      `yaml:"allow_root" default:"false" help:"Whether tasks may run as root. If so, root is also the default for jobs without a user, unless defaults.user is set."`
+	AllowRoot   bool      `yaml:"allow_root" default:"false" help:"Whether tasks outside images may run as root. If so, stages that have no user of their own run as root, unless defaults.user is set."`
 	Environment Variables `yaml:"environment" secret:"password" unset:"none" help:"Environment variables for all tasks, such as time zone, locale and proxies; a job's own env takes precedence. HTTP_PROXY, HTTPS_PROXY and NO_PROXY also apply to artifact downloads. Everyone who may view tasks in Mesos can see them. As a flag or environment variable, a JSON object."`
 	CacheDir    string    `yaml:"cache_dir" default:"/var/cache/perigee" help:"Directory on each agent for the artifact cache and unpacked PEX files."`
 	CacheSize   api.Bytes `yaml:"cache_size" default:"10GiB" help:"Maximum size of the artifact cache on each agent; the least recently used artifacts are evicted. Unpacked PEX files may use as much again."`
@@ -154,7 +154,7 @@ type Executor struct {
 
 // Defaults are the configurable defaults for job specs. docs/reference/job-files.md lists the fixed ones.
 type Defaults struct {
-	User                    string       `yaml:"user" unset:"nobody if executors run as root, or root with executor.allow_root; otherwise the executors' user" help:"User for tasks whose job names none. It must exist on every agent."`
+	User                    string       `yaml:"user" unset:"each team and stage has its own if executors run as root; otherwise the executors' user" help:"One user for all tasks whose job names none, so that teams can read each other's secrets and files. It must exist on every agent."`
 	UnreachableReplaceAfter api.Duration `yaml:"unreachable_replace_after" default:"5m" help:"How long an agent may be unreachable before its tasks are replaced, for jobs that do not set it."`
 }
 

@@ -40,6 +40,7 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 				escapeCell(g.Subject), escapeCell(g.Detail), escapeCell(summarizeJobs(jobsByNote[g], len(jobs))))
 		}
 	}
+	b.WriteString(renderUserGrants(jobs))
 	b.WriteString("\n## Files\n\n| Before | File | Missing, or to decide | Changed, or without effect |\n" +
 		"| --- | --- | --- | --- |\n")
 	for _, j := range jobs {

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"errors"
+	"net/http"
 	"path"
 	"slices"
 
@@ -112,4 +113,34 @@ func isMirrored(spec *api.Spec, deploy *api.Deploy, m *mirror.Mirror) bool {
 		}
 	}
 	return true
+}
+
+// fetchSpecs returns the specs of all jobs that the token may read.
+func (d *doctor) fetchSpecs(ctx context.Context) (specs []*api.Spec, err error) {
+	c, err := client.New(d.url, client.WithToken(d.token))
+	if err != nil {
+		return nil, err
+	}
+	for filter := (client.JobFilter{Workflow: "none", Limit: 1000}); ; {
+		page, err := c.Jobs(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		for _, listed := range page.Items {
+			job, err := c.Job(ctx, listed.Job)
+			if gone := (*api.Problem)(nil); errors.As(err, &gone) && gone.Status == http.StatusNotFound {
+				continue
+			}
+			if err != nil {
+				return nil, err
+			}
+			if job.Spec != nil {
+				specs = append(specs, job.Spec)
+			}
+		}
+		filter.Cursor = page.Next
+		if page.Next == "" {
+			return specs, nil
+		}
+	}
 }

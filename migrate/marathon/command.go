@@ -81,7 +81,7 @@ func (b *builder) setUser(user value) {
 	case b.isDocker():
 	case name == "":
 		b.note(migrate.Changed, user, "tasks ran as the old scheduler's user, often root; now they run as "+
-			"`defaults.user`, or as the image's user: set `user` if that matters")
+			"their stage's user, or as the image's: set `user` if that matters")
 	default:
 		b.Spec.User = name
 		if name == "root" && b.Spec.Image == "" {

@@ -8,7 +8,7 @@ import (
 var DeploySchema = slices.Concat(
 	carried("id requestId", "identify the deploy in Singularity's API. Deploys of job files have numbers"),
 	carried("command arguments shell", "`command`, or `args` for the entrypoint of a Docker image"),
-	carried("user", "`user`. The default is the scheduler's, normally `nobody`"),
+	carried("user", "`user`. The default is the stage's own user"),
 	carried("env.*", "`env`, or `env_templates` for values with `${TASK_HOST}` and the like"),
 	unsupported("taskEnv.*.*", "choose the values by `$INSTANCE_NO` in the command"),
 	below("resources", carried(resourceFields, "`resources` and `ports`")),

@@ -153,6 +153,10 @@ func (l *loader) add(key string, m Record) {
 	case *record.Quota:
 		c.quotas.records[m.Team] = m
 		c.quotas.apply(m.Team, m)
+	case *record.StageUser:
+		c.users.byStage[m.Stage] = m
+	case *record.SkippedUsers:
+		c.users.skipped = m.Count
 	case *record.Repository:
 		c.loadRepository(m)
 	case *record.Secret:
@@ -188,6 +192,7 @@ func (l *loader) linkJobs() error {
 		if err := c.linkDeploys(j, l.deploys[key]); err != nil {
 			return err
 		}
+		c.applyStageUser(j) // its deploys may have been loaded first
 		if err := l.linkRollout(j); err != nil {
 			return err
 		}
@@ -414,6 +419,7 @@ func newCore(cfg Config) *Core {
 	c := &Core{state: state{cfg: cfg, ledger: ledger{step: loadStep}, jobByKey: map[string]*job{},
 		taskByID: map[string]*task{},
 		stops:    map[api.Work]*record.Stop{}, budgets: map[BudgetKey]*placement.Budget{}, dependents: dependents{},
+		users:        stageUsers{byStage: map[string]*record.StageUser{}},
 		secretByName: map[string]*record.Secret{}}}
 	s := &c.state
 	s.quarantined, s.storage = newQuarantineSet(), newStorage()

@@ -133,6 +133,8 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	}
 	created, rollout := ds.jobByKey[j.rec.Key] == nil, &record.Rollout{}
 	if created {
+		ds.giveUserToNewStage(j.rec.Key)
+		ds.setUser(p.class)
 		create(&ds.ledger, &j.entry, record.JobKey(j.rec.Key))
 	} else {
 		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))

@@ -202,7 +202,7 @@ func (e *definitionEncoder) encode(
 		Definition: api.Definition{
 			Task: t.rec.Id, Job: t.rec.Job, Deploy: t.rec.Deploy, Instance: t.rec.Instance, Run: t.rec.Run,
 			Attempt: t.rec.Attempt, Host: t.rec.Host, Upload: upload, ExecKey: execKey, Volumes: volumes,
-			SkipHealth: skip, Protocol: api.ProtocolCurrent, Defaults: t.class.unit.Defaults,
+			SkipHealth: skip, Protocol: api.ProtocolCurrent, Defaults: t.class.unit.Defaults, User: t.class.stageUser,
 		},
 	}
 	if upload != nil || key != "" || execKey != "" {

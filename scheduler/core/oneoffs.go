@@ -36,7 +36,7 @@ func (op ExecVolume) subject(rq *requests) subject { return rq.volumeSubject(op.
 
 func (op ExecVolume) apply(rq *requests) (Result, *Error) {
 	rq.note("command", truncateAudit(secret.MaskText(commandLine(op.Command))))
-	rq.note("user", rq.cfg.UserOf(op.Job.Spec(), ""))
+	rq.note("user", rq.unixUserOf(op.Job.Spec(), "").Name)
 	if image := op.Job.Spec().Image; image != "" {
 		rq.note("image", truncateAudit(image))
 	}
@@ -78,7 +78,10 @@ func (o *oneOffs) exec(op ExecVolume) (Result, *Error) {
 	if err := o.deploys.admission.check(admit.Request{Action: admit.OneOff, Job: op.Job}); err != nil {
 		return Result{}, err
 	}
-	spec.User, o.editVolume(v).ExecFailure = o.cfg.UserOf(&spec, ""), ""
+	if user := o.unixUserOf(&spec, ""); user.Origin == admit.UserByOperator { // by the name of the volume's job
+		spec.User = user.Name
+	}
+	o.editVolume(v).ExecFailure = ""
 	t := o.start(api.OneOffExec, v, all, &admit.Unit{Spec: &spec, Lookup: op.Job.Root().Lookup})
 	return Result{Job: t.rec.Job, Task: t.rec.Id, Changed: true}, nil
 }

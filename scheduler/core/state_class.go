@@ -28,12 +28,12 @@ func (s *state) loadClass(j *job, d *deploy) (*class, error) {
 // newClass returns the class of a deploy of a unit.
 func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	full := *u.Full
-	full.User = s.cfg.UserOf(u.Spec, j.rec.Workflow)
 	cl := &class{unit: u, job: j, deploy: d, generation: d.rec.TaskGeneration(), spec: &full,
 		replaceAfter: s.cfg.ReplaceAfter,
 		restart: api.Restart{
 			Min: api.DefaultRestartMin, Max: api.DefaultRestartMax, Reset: api.DefaultRestartReset,
 		}}
+	s.setUser(cl)
 	for _, ref := range full.Secrets {
 		cl.rollsSecrets = cl.rollsSecrets || RollsOut(&full, ref)
 	}

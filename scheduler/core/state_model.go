@@ -67,6 +67,8 @@ type job struct {
 	dependency *record.Wait // see services.checkDependencies
 
 	throttling throttling
+
+	userSwitchedAt int64 // of its stage, until replaceEarlierUser has seen that
 }
 
 // deploy is a deploy of a job, with its parsed spec.
@@ -84,6 +86,7 @@ type class struct {
 	generation   uint32           // its version, as records store it
 	spec         *api.Spec        // with defaults
 	image        *api.ImageConfig // nil without images
+	stageUser    *api.StageUser   // nil unless its tasks run as that
 	specJSON     json.RawMessage  // see encodedSpec
 	tasks        int              // number of live tasks
 	replaceAfter int64

@@ -98,6 +98,7 @@ type state struct {
 
 	stops   map[api.Work]*record.Stop
 	budgets map[BudgetKey]*placement.Budget
+	users   stageUsers
 	// signingKeys has the public keys of workload identity; nil before the first.
 	signingKeys *record.SigningKeys
 	// secretByName has the stored secrets, without their values.

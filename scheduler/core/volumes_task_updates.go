@@ -45,11 +45,15 @@ func (s *state) recordVolumeUse(t *task, u *Update) {
 
 // recordImage keeps what a one-off task needs of a job that may be gone by then.
 func (s *state) recordImage(v *volume, cl *class) {
-	if cl.job.isOneOff() || v.rec.Image == cl.spec.Image && v.rec.User == cl.spec.User {
+	user := cl.spec.User
+	if cl.stageUser != nil { // a job cannot name it
+		user = ""
+	}
+	if cl.job.isOneOff() || v.rec.Image == cl.spec.Image && v.rec.User == user {
 		return
 	}
 	rec := s.annotateVolume(v)
-	rec.Image, rec.User, rec.ImageConfig = cl.spec.Image, cl.spec.User, nil
+	rec.Image, rec.User, rec.ImageConfig = cl.spec.Image, user, nil
 	if c := cl.image; rec.Image != "" && c != nil {
 		rec.ImageConfig, _ = json.Marshal( // only strings
 			api.ImageConfig{Volumes: c.Volumes, Mirror: c.Mirror, Containerizers: c.Containerizers})

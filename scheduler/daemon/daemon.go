@@ -109,7 +109,6 @@ type process struct {
 	Options
 	listener net.Listener
 	url      string
-	users    users
 	binary   *os.File      // perigee-executor
 	machine  string        // the architecture that it is for
 	mesos    mesos.Options // for connections to masters and agents
@@ -153,8 +152,9 @@ func (p *process) open(ctx context.Context) error {
 	if err := p.refuseOpenNewCluster(ctx); err != nil {
 		return err
 	}
-	p.users = usersOf(p.Config)
-	p.users.logWarnings(p.Config, p.Log)
+	for _, warning := range UserWarnings(p.Config) {
+		p.Log.Warn(warning)
+	}
 	executor, err := OpenExecutor(p.Config.Executor)
 	if err != nil {
 		return err

@@ -16,8 +16,9 @@ func PolicyOf(c *config.Server) admit.Policy {
 	u := usersOf(c)
 	p := admit.Policy{
 		MaxInstances: c.Limits.Instances, ExecutorUser: u.executors, DefaultUser: u.tasks,
-		Signed:   c.Signatures.RequiredFor(),
-		Balancer: c.Balancer.URL != "", Vault: c.Secrets.Vault.URL != "", Identity: c.Identity.Issuer != "",
+		HasTokens: c.Access.RequiresToken(),
+		Signed:    c.Signatures.RequiredFor(),
+		Balancer:  c.Balancer.URL != "", Vault: c.Secrets.Vault.URL != "", Identity: c.Identity.Issuer != "",
 		PrometheusTeams: c.Autoscale.Prometheus.AllowedTeams(), NoUsage: c.Mesos.UsageInterval == 0,
 	}
 	p.CNINetwork = c.Images.CNINetwork
@@ -34,6 +35,13 @@ func PolicyOf(c *config.Server) admit.Policy {
 	users, _ := c.Jobs.UserRules()
 	for _, r := range users {
 		p.Users = append(p.Users, admit.UserRule(r))
+	}
+	grants, _ := c.Jobs.UserGrants()
+	for _, r := range grants {
+		p.UserGrants = append(p.UserGrants, admit.UserRule(r))
+	}
+	if u.executors == root && c.Defaults.User == "" {
+		p.UserIDs.First, p.UserIDs.Last, _ = c.Jobs.UserIDRange()
 	}
 	p.Registries, p.ArtifactHosts = sourceRules(c.Jobs.Registries), sourceRules(c.Jobs.ArtifactHosts)
 	p.Buckets, _ = c.Jobs.BucketGrants()

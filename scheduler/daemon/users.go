@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"os/user"
 
 	"github.com/perigee-sched/perigee/config"
@@ -18,7 +17,7 @@ const (
 // users holds the users as which agents run executors and tasks.
 type users struct {
 	executors string
-	// tasks is for tasks whose job sets no user; "" means the executors' user.
+	// tasks is for tasks whose job sets no user, and whose stage has none; "" means the executors' user.
 	tasks string
 }
 
@@ -38,7 +37,7 @@ func usersOf(c *config.Server) users {
 	return u
 }
 
-// TaskUser returns the user for tasks whose job sets none.
+// TaskUser returns the user for tasks that get no other.
 func TaskUser(c *config.Server) string {
 	u := usersOf(c)
 	return cmp.Or(u.tasks, u.executors)
@@ -58,14 +57,4 @@ func UserWarnings(c *config.Server) []string {
 			"or executor.allow_root to true")
 	}
 	return all
-}
-
-// logWarnings logs warnings and the default user, if it was not set explicitly.
-func (u users) logWarnings(c *config.Server, log *slog.Logger) {
-	for _, w := range UserWarnings(c) {
-		log.Warn(w)
-	}
-	if c.Defaults.User == "" && u.tasks != "" {
-		log.Info("tasks run as nobody unless their job sets a user; defaults.user changes that")
-	}
 }

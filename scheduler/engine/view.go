@@ -248,6 +248,12 @@ func (v *View) Quotas(yield func(*record.Quota) bool) {
 	ascendKind(v.records, record.PrefixQuota, yield)
 }
 
+// StageUser returns the own Unix user of a team/stage, or nil.
+func (v *View) StageUser(stage string) *record.StageUser {
+	u, _ := v.records.Get(record.StageUserKey(stage)).(*record.StageUser)
+	return u
+}
+
 // Coverage returns which intervals of a job are complete, nil if nothing is known.
 func (v *View) Coverage(job string) *record.Coverage {
 	c, _ := v.records.Get(record.CoverageKey(job)).(*record.Coverage)

@@ -82,6 +82,9 @@ func isLent(v *engine.View, volume *record.Volume) (lent bool) {
 // of its processes, ports and credentials.
 func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.VolumeExec) *api.Spec {
 	own := &api.Spec{Image: volume.Image, User: volume.User}
+	if own.Image == "" && own.User == s.Policy.DefaultUser { // its stage may have been switched since
+		own.User = ""
+	}
 	if p := s.specs.Get(v.Deploy(volume.Job, v.Job(volume.Job).GetDeploy())); p != nil && p.Spec.IsStateful() {
 		own = &p.Spec
 	}

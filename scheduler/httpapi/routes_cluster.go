@@ -223,6 +223,15 @@ func (r routes) cluster() {
 	handle(r, operation{id: "remove-quota", route: "DELETE " + quotaPath, summary: "Remove the quota of a team",
 		perm: operator(ofCluster)}, quotas.removeQuota)
 
+	users := userHandlers{r.handlerDeps}
+	read(r, operation{id: "list-unix-users", route: "GET /v1/unix-users",
+		summary: "List the Unix users of each team and stage", perm: reader(ofAnyTeam)}, users.listUsers)
+	write(r, operation{id: "switch-unix-users", route: "POST /v1/unix-users/switch",
+		summary: "Give stages their own Unix users",
+		description: "Replaces the tasks of their services, within the disruption budgets. Active runs finish with " +
+			"their earlier user. Changes all stages or none, and cannot be undone.",
+		perm: operator(ofCluster), extraStatuses: []int{http.StatusNotFound}}, users.switchUsers)
+
 	handle(r, operation{id: "get-scheduler", route: "GET " + schedulerPath,
 		summary: "Get this scheduler's role, and the leader", perm: reader(ofPeer),
 		servedBy: thisScheduler}, schedulers.getScheduler)

@@ -115,7 +115,8 @@ func New(o Options) (*Server, error) {
 		ctx:     ctx,
 		pulls:   &pulls{ctx: ctx, active: map[pullKey]*pull{}},
 	}
-	shared.finder = &attention.Finder{Specs: shared.specs, Issuer: o.Issuer, MarathonProblem: o.MarathonProblem}
+	shared.finder = &attention.Finder{Specs: shared.specs, Policy: o.Policy, Issuer: o.Issuer,
+		MarathonProblem: o.MarathonProblem}
 	shared.resolver = shared.newResolver()
 	shared.sources = sources.New(o.Scheduler, shared.resolver, o.Log)
 	others := &peers{shared, peerTransport(o.PeerTLS)}
@@ -191,9 +192,7 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	defer s.streams.work.Wait()
 	defer wg.Wait()
 	wg.Go(tokenHandlers{s.handlerDeps}.logInitCode)
-	if s.Scheduler.Standby() {
-		wg.Go(func() { s.monitor.Run(s.ctx) })
-	}
+	wg.Go(func() { s.monitor.Run(s.ctx) })
 	select {
 	case err := <-served:
 		s.cancel()

@@ -13,13 +13,14 @@ const Version = 1
 
 // Keys of singleton records.
 const (
-	KeyCluster     = "cluster"
-	KeyLeader      = "leader"
-	KeyLeaderships = "leaderships"
-	KeySigningKeys = "signingkeys"
-	KeyWebhookTail = "webhooktail"
-	KeyFirehose    = "firehose" // a WebhookCursor with this id
-	KeySuspect     = "suspect"  // a Quarantine that applies if the leader dies now
+	KeyCluster      = "cluster"
+	KeyLeader       = "leader"
+	KeyLeaderships  = "leaderships"
+	KeySigningKeys  = "signingkeys"
+	KeySkippedUsers = "skippedusers"
+	KeyWebhookTail  = "webhooktail"
+	KeyFirehose     = "firehose" // a WebhookCursor with this id
+	KeySuspect      = "suspect"  // a Quarantine that applies if the leader dies now
 )
 
 // Prefixes of all other keys. Keys of the same job sort naturally: deploys by number, scheduled runs by
@@ -38,6 +39,7 @@ const (
 	PrefixHold        = "hold/"
 	PrefixAreaHold    = "areahold/"
 	PrefixQuota       = "quota/"
+	PrefixStageUser   = "stageuser/"
 	PrefixStop        = "stop/"
 	PrefixUpstreams   = "upstreams/"
 	PrefixEstimate    = "estimate/"
@@ -138,6 +140,9 @@ func AreaHoldKey(area string) string { return PrefixAreaHold + area }
 
 // QuotaKey returns the key of a team's quota.
 func QuotaKey(team string) string { return PrefixQuota + team }
+
+// StageUserKey returns the key of the user of a stage, which is written as team/stage.
+func StageUserKey(stage string) string { return PrefixStageUser + stage }
 
 // StopKey returns the key of a cluster-wide stop.
 func StopKey(kind string) string { return PrefixStop + kind }

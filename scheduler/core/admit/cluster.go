@@ -41,6 +41,14 @@ type Cluster interface {
 	LargestVolume(disk api.DiskType) (size int64, known bool)
 	// VolumeGrowth returns how much more disk space a job's volumes take once some instances have those of a spec.
 	VolumeGrowth(spec *api.Spec, instances int) int64
+	// StageUser returns the own user of a team/stage, or nil.
+	StageUser(stage string) *record.StageUser
+	// NextUserID returns the ID for the next stage's user, or false if none is left.
+	NextUserID() (uint32, bool)
+	// HasJobs reports whether a team or a team/stage has jobs, or for "" the cluster.
+	HasJobs(scope string) bool
+	// HasRunAs reports whether a stored deploy in a job's stage names a user, outside an image.
+	HasRunAs(job, user string) bool
 	// BalancerUsers returns the jobs that use a service of the load balancer, sorted.
 	BalancerUsers(service string) []string
 }

@@ -15,10 +15,14 @@ type Policy struct {
 	MaxInstances int
 	// ExecutorUser runs the executors; "" means root.
 	ExecutorUser string
-	// DefaultUser runs the tasks of specs without a user, unless Users has one for them.
+	// DefaultUser runs the tasks of specs without a user, unless Users or their stage has one for them.
 	DefaultUser string
-	// Users ties Unix users to jobs. If it is empty, every job may choose any user.
-	Users []UserRule
+	// UserIDs has the IDs for the stages' own users. It is zero if they get none.
+	UserIDs IDRange
+	// Users assigns Unix users to jobs: the first rule that matches decides. Each rule of UserGrants allows more.
+	Users, UserGrants []UserRule
+	// HasTokens means that the API separates teams, so agents must do so too.
+	HasTokens bool
 	// Registries and ArtifactHosts list where jobs may get code. If a list is empty, everything is allowed.
 	Registries, ArtifactHosts []SourceRule
 	// Buckets lists where teams may get s3:// artifacts. If it is empty, nothing is allowed.

@@ -1,11 +1,13 @@
 package admit
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // messages applies one rule that reads only the policy.
@@ -14,6 +16,40 @@ func messages(rule func(*checker, *Unit) []api.ProblemField, p Policy, spec api.
 		all = append(all, f.Message)
 	}
 	return all
+}
+
+// emptyCluster has no jobs.
+type emptyCluster struct{ Cluster }
+
+func (emptyCluster) StageUser(string) *record.StageUser { return nil }
+func (emptyCluster) HasJobs(string) bool                { return false }
+
+func allowsUser(p Policy, spec *api.Spec) bool {
+	return len(allowedUser(&checker{policy: &p, cluster: emptyCluster{}}, &Unit{Spec: spec})) == 0
+}
+
+func TestNextUserID(t *testing.T) {
+	t.Parallel()
+	p := Policy{UserIDs: IDRange{First: 100, Last: 200}, Users: []UserRule{{Users: []string{"150", "7:151"}}}}
+	for name, test := range map[string]struct {
+		given         []uint32
+		skipped, want uint32 // want is 0 if none is left
+	}{
+		"first":                 {want: 100},
+		"after the highest":     {given: []uint32{120, 100}, want: 121},
+		"after a restore":       {given: []uint32{100}, skipped: 20, want: 121},
+		"restored without any":  {skipped: 20, want: 120},
+		"in another range":      {given: []uint32{50, 300}, want: 100},
+		"those of the operator": {given: []uint32{149}, want: 152},
+		"last":                  {given: []uint32{199}, want: 200},
+		"none":                  {given: []uint32{200}},
+	} {
+		id, ok := p.NextUserID(slices.Values(test.given), test.skipped)
+		require.Equal(t, test.want != 0, ok, name)
+		if ok {
+			require.Equal(t, test.want, id, name)
+		}
+	}
 }
 
 func TestUsers(t *testing.T) {
@@ -45,9 +81,9 @@ func TestUsers(t *testing.T) {
 		{"crm/prod/a", "", "app:1", ""},
 	} {
 		spec := api.Spec{Job: test.job, Kind: api.KindBatch, User: test.user, Image: test.image}
-		require.Equal(t, test.runsAs != "", p.AllowsUser(&Unit{Spec: &spec}), "%+v", test)
+		require.Equal(t, test.runsAs != "", allowsUser(p, &spec), "%+v", test)
 		if test.runsAs != "" {
-			require.Equal(t, test.runsAs, p.UserOf(&spec, ""), "%+v", test)
+			require.Equal(t, test.runsAs, p.UserOf(&spec, "", nil).Name, "%+v", test)
 		}
 	}
 }
@@ -55,15 +91,15 @@ func TestUsers(t *testing.T) {
 func TestUsers_WithoutRules(t *testing.T) {
 	t.Parallel()
 	p := Policy{DefaultUser: "nobody"}
-	require.True(t, p.AllowsUser(&Unit{Spec: &api.Spec{Job: "a/b/c", User: "anybody"}}))
-	require.Equal(t, "nobody", p.UserOf(&api.Spec{Job: "a/b/c"}, ""))
-	require.Empty(t, p.UserOf(&api.Spec{Job: "a/b/c", Image: "app:1"}, ""), "the image decides")
+	require.True(t, allowsUser(p, &api.Spec{Job: "a/b/c", User: "anybody"}))
+	require.Equal(t, "nobody", p.UserOf(&api.Spec{Job: "a/b/c"}, "", nil).Name)
+	require.Empty(t, p.UserOf(&api.Spec{Job: "a/b/c", Image: "app:1"}, "", nil).Name, "the image decides")
 }
 
 func TestUsers_OfAWorkflowApplyToItsTasks(t *testing.T) {
 	t.Parallel()
 	p := Policy{DefaultUser: "nobody", Users: []UserRule{{Jobs: "a/prod/report", Users: []string{"etl"}}}}
-	require.Equal(t, "etl", p.UserOf(&api.Spec{Job: "a/prod/report--load"}, "a/prod/report"))
+	require.Equal(t, "etl", p.UserOf(&api.Spec{Job: "a/prod/report--load"}, "a/prod/report", nil).Name)
 }
 
 func TestRegistries(t *testing.T) {

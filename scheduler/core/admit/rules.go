@@ -49,6 +49,8 @@ var rules = []rule{
 
 	{on: newSpec | Rollback, conflict: sameOwner},
 	{on: newSpec, conflict: sameKind},
+	{on: newSpec, conflict: separableTeam},
+	{on: newSpec | OneOff, conflict: availableUserID},
 	// A rollback ends an incident, so a quota does not stop it.
 	{on: newSpec | Run | Scale | BeginRollout, conflict: withinQuota},
 	{on: newSpec, conflict: maxWithinQuota},

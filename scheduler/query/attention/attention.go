@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	plaintext "github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/scheduler/auth/identity"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -22,6 +23,8 @@ import (
 // Finder finds the problems in a view. It is safe for concurrent use.
 type Finder struct {
 	Specs *directory.Specs
+	// Policy decides the Unix users of jobs.
+	Policy admit.Policy
 	// Issuer is nil without workload identity.
 	Issuer *identity.Issuer
 	// MarathonProblem returns why Marathon's API does not list a job as its labels ask, or "". It may be nil.

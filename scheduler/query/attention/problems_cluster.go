@@ -15,7 +15,7 @@ import (
 
 // OfCluster returns the problems that belong to no job, repository or deploy group.
 func (s *Finder) OfCluster(v *engine.View) []api.Attention {
-	return slices.Concat(s.issuerProblems(v), suspectProblems(v), s.exposures(v))
+	return slices.Concat(s.issuerProblems(v), s.userProblems(v), suspectProblems(v), s.exposures(v))
 }
 
 func (s *Finder) exposures(v *engine.View) []api.Attention {

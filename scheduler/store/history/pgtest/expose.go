@@ -1,11 +1,7 @@
 package pgtest
 
 import (
-	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +11,7 @@ import (
 // exposed replaces the paths of unpacked packages in a text with those of their copies. Root's cache is closed to the
 // user that runs the server.
 func (s *Server) exposed(text string) string {
-	return strings.ReplaceAll(text, testenv.Unpacked("/"), s.dir)
+	return testenv.Exposed(s.dir, text)
 }
 
 func (s *Server) exposeInstallation() error {
@@ -35,23 +31,5 @@ func (s *Server) Client(t testing.TB) string {
 func (s *Server) expose(programs []string, files ...string) error {
 	s.exposeMu.Lock()
 	defer s.exposeMu.Unlock()
-	libraries, err := testenv.Libraries(programs...)
-	if err != nil {
-		return err
-	}
-	var paths []string
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(programs, libraries, files)))) {
-		if _, err := os.Stat(s.exposed(path)); err != nil {
-			paths = append(paths, "."+testenv.InstalledPath(path))
-		}
-	}
-	if len(paths) == 0 {
-		return nil
-	}
-	cp := exec.Command("cp", append([]string{"--recursive", "--dereference", "--parents", "-t", s.dir}, paths...)...)
-	cp.Dir = testenv.Unpacked("/")
-	if output, err := cp.CombinedOutput(); err != nil {
-		return fmt.Errorf("copy PostgreSQL: %w: %s", err, output)
-	}
-	return nil
+	return testenv.Expose(s.dir, programs, files...)
 }
