@@ -7,7 +7,7 @@ mesos:
   master: 127.0.0.1:5050    # with ZooKeeper: zk://z1:2181,z2:2181,z3:2181/mesos
   # principal: perigee      # if Mesos requires credentials
   # secret: ...
-  user: root                # of executors, so that each task can run as its job's user, by default nobody
+  user: root                # of executors, so that each team and stage has its own user
 
 # Where the state is. Several schedulers share one in ZooKeeper; a single one can keep its own here.
 journal:

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
@@ -117,7 +118,7 @@ func isMirrored(spec *api.Spec, deploy *api.Deploy, m *mirror.Mirror) bool {
 
 // fetchSpecs returns the specs of all jobs that the token may read.
 func (d *doctor) fetchSpecs(ctx context.Context) (specs []*api.Spec, err error) {
-	c, err := client.New(d.url, client.WithToken(d.token))
+	c, err := d.apiClient()
 	if err != nil {
 		return nil, err
 	}

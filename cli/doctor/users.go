@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -20,7 +19,7 @@ func (d *doctor) checkUsers(ctx context.Context) []Finding {
 	if !d.schedulerRunning || !d.Config.Access.RequiresToken() {
 		return nil
 	}
-	c, err := client.New(d.url, client.WithToken(d.token))
+	c, err := d.apiClient()
 	var stages []api.StageUsers
 	if err == nil {
 		stages, err = c.UnixUsers(ctx)

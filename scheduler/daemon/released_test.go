@@ -28,7 +28,10 @@ var archivesWithBackups = []string{"files", "suspect", "quarantine"}
 
 // unreleasedKinds are the kinds of records that no release writes yet. Each needs data in scripts/keepstate, and leaves
 // this list with the next release.
-var unreleasedKinds = []string{record.PrefixRunGroup, record.PrefixSignOut, record.PrefixUnrepaired}
+var unreleasedKinds = []string{
+	record.KeyLeaderships, record.KeySkippedUsers, record.PrefixRunGroup, record.PrefixSignOut, record.PrefixStageUser,
+	record.PrefixUnrepaired,
+}
 
 func TestReleased_ArchivesHaveEveryKindOfRecord(t *testing.T) {
 	t.Parallel()

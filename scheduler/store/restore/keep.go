@@ -22,6 +22,7 @@ var keepRules = []func(*keeper){
 	keepRevokedTokens,
 	keepRemovedGrants,
 	keepRemovedSigningKeys,
+	keepStageUsers,
 }
 
 // keeper adds facts of the replaced journal to the state of a backup. All of its states are migrated.
