@@ -118,6 +118,8 @@ type process struct {
 	journal      journal.Journal
 	lease        lease.Lease
 	storage      *storage.Storage
+	formerPeers  formerPeers
+	mayBeSecond  atomic.Bool          // see isUnconfirmed
 	keys         func() *secrets.Keys // of stored secrets
 	cachedKeys   func() *secrets.Keys // for hot paths that encrypt nothing
 	engine       *engine.Engine
