@@ -94,17 +94,17 @@ volumes: [{name: data, path: DATA, size: 1MiB}]
 ready: {command: test -e $MESOS_SANDBOX/done}
 command: |
   for dir in $MESOS_SANDBOX $PERIGEE_VOLUME_DATA $PEX_ROOT ${TMPDIR:-/tmp}; do echo $PASSWORD > $dir/note; done
-  echo $PASSWORD; : > $MESOS_SANDBOX/done
+  echo $PEX_ROOT/note $PERIGEE_SECRETS/KEY; : > $MESOS_SANDBOX/done
   exec sleep 1000
 `
 
-// snoops reads all that it can of the directories of agents and of a process, and signals that process.
+// snoops looks for that word and for tasks' keys in directories of the agent and of a process, and signals that.
 const snoops = `
 job: JOB
 kind: batch
 resources: {cpus: 0.5, memory: 64MiB}
 command: |
-  grep -rlsa -D skip confidentia[l] DIRS /dev/shm/perigee* /proc/PID/environ /proc/PID/cwd/ /proc/PID/root/tmp/note
+  grep -rlsa -D skip -e 'confidentia[l]' -e '"exec_ke[y]":"' DIRS /proc/PID/environ /proc/PID/cwd/ /proc/PID/root/tmp/note
   kill -9 PID 2>/dev/null && echo killed
   echo looked
 `
@@ -116,17 +116,18 @@ func TestStageUsers_NoTeamReachesAnothersTask(t *testing.T) {
 		value := filepath.Join(w.TempDir(), "value")
 		require.NoError(w, os.WriteFile(value, []byte("confidential"), 0o600))
 		w.Must("secret", "set", w.Team+"/db", "password=@"+value)
-		data := "data"
+		data, artifact := "data", "artifacts: [{uri: 'file:///bin/true'}]\n" // without one, there is no PEX_ROOT
 		if imageLine != "" {
-			data = "/data"
+			data, artifact = "/data", ""
 		}
-		w.Must("deploy", w.JobFile("db", strings.Replace(keepsSecrets, "path: DATA", "path: "+data, 1)+imageLine))
+		w.Must("deploy", w.JobFile("db", strings.Replace(keepsSecrets, "path: DATA", "path: "+data, 1)+imageLine+artifact))
 		task := w.AllTasks(owner)[0]
 		pid := w.Processes(owner)[task.ID]
 		require.NotZero(w, pid)
 		workDir, _, ok := strings.Cut(task.Sandbox, "/slaves/")
 		require.True(w, ok, task.Sandbox)
-		dirs := workDir + " " + filepath.Join(e2e.Built.Dir, "cache")
+		volume := filepath.Join(workDir, "volumes/roles/*/*/data/note")
+		dirs := strings.Join([]string{workDir, volume, strings.TrimSpace(w.Must("logs", task.ID))}, " ")
 		text := strings.NewReplacer("DIRS", dirs, "PID", fmt.Sprint(pid)).Replace(snoops)
 		look := func(job, more string) string {
 			w.Must("deploy", fileOf(w, job, text+more+"constraints: ['host = "+task.Host+"']\n"))
@@ -142,7 +143,7 @@ func TestStageUsers_NoTeamReachesAnothersTask(t *testing.T) {
 			return
 		}
 		found := look(w.JobName("snoop"), "")
-		for _, place := range []string{"/environ", "/data/note", "/pex/", "/logs/stdout", "/KEY", "killed"} {
+		for _, place := range []string{"/environ", "/data/note", "/pex/", "/tmp/note", "/KEY", "killed"} {
 			require.Contains(w, found, place, "the same stage finds what the others did not")
 		}
 	})
