@@ -121,3 +121,17 @@ func (w *World) GetJob(job string) *api.Job {
 	require.NoError(w, err)
 	return j
 }
+
+// StageUser returns the user of a job's stage.
+func (w *World) StageUser(job string) api.StageUser {
+	w.Helper()
+	all, err := w.UnixUsers(w.Ctx)
+	require.NoError(w, err)
+	for _, s := range all {
+		if s.Stage == api.JobKey(job).Scope() && s.Own != nil {
+			return *s.Own
+		}
+	}
+	require.FailNow(w, "the stage has no user", "%s: %+v", job, all)
+	return api.StageUser{}
+}

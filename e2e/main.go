@@ -16,7 +16,7 @@ import (
 
 // Built has the programs and the PEX, built once for all tests.
 var Built struct {
-	Dir      string // accessible to all users, since tasks run as nobody
+	Dir      string // accessible to all users, since tasks run as other users
 	Perigee  string
 	pex      string
 	Examples string

@@ -48,7 +48,7 @@ func StartSecureCluster(t *testing.T, n int, flags ...string) *SecureCluster {
 	t.Cleanup(cancel)
 	dir, err := os.MkdirTemp(Built.Dir, "guarded")
 	require.NoError(t, err)
-	require.NoError(t, os.Chmod(dir, 0o755)) // tasks run as nobody
+	require.NoError(t, os.Chmod(dir, 0o755)) // tasks run as other users
 	g := &SecureCluster{T: t, Ctx: ctx, Dir: dir, Authority: tlstest.NewAuthority(t, dir)}
 	zookeeper, err := zktest.Start(filepath.Join(dir, "zookeeper"), zktest.Options{})
 	testenv.Require(t, err)

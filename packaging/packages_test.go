@@ -132,7 +132,7 @@ systemd-run --unit=mesos /opt/mesos/perigee devcluster --listen 127.0.0.1:5051 -
 	m.Run(`code=$(journalctl -u perigee | sed -n 's/.* code=//p') && PERIGEE_INIT_CODE=$code perigee token init --save`)
 	require.Contains(t, m.Run("cat >hello.yaml <<'E'"+job+"E\nperigee deploy --yes hello.yaml"),
 		"succeeded: 1 of 1 instances ready")
-	require.Contains(t, m.Run("perigee logs web/prod/hello/0"), "hello from nobody")
+	require.Contains(t, m.Run("perigee logs web/prod/hello/0"), "hello from web-prod")
 	m.Run("systemd-analyze security --threshold=20 perigee")
 
 	// docs/operators/install.md has this for ports below 1024.

@@ -21,7 +21,7 @@ import (
 // The job files in examples deploy unchanged, and their tasks do what the files' comments say.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	// Tasks run as nobody, who may not be able to read the checkout, so the files are deployed from a copy.
+	// Tasks run as other users, who may not be able to read the checkout, so the files are deployed from a copy.
 	checkout, err := os.MkdirTemp(e2e.Built.Dir, "checkout")
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(checkout, 0o755))

@@ -26,7 +26,7 @@ var timeout = testtier.Size(time.Minute, 3*time.Minute)
 
 // built has the files built once for all tests.
 var built struct {
-	dir      string // accessible to all users, since tasks run as nobody
+	dir      string // accessible to all users, since tasks run as other users
 	perigee  string
 	remote   string // see package remote
 	executor string // URL of perigee-executor that does not depend on schedulers

@@ -59,7 +59,7 @@ func TestAirflow(t *testing.T) {
 
 // cluster is a simulated Mesos, ZooKeeper and three schedulers.
 type cluster struct {
-	dir    string // accessible to all users, since tasks may run as nobody
+	dir    string // accessible to all users, since tasks may run as other users
 	source string // copy of clients/python
 	python string
 	env    []string // see clients/python/tests/support.py

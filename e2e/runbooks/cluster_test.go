@@ -69,7 +69,7 @@ func startCluster(t *testing.T, setup setup, storeURL string) *cluster {
 	testenv.Program(t, "haproxy")
 	dir, err := os.MkdirTemp(e2e.Built.Dir, "runbooks")
 	require.NoError(t, err)
-	require.NoError(t, os.Chmod(dir, 0o777)) // tasks run as nobody
+	require.NoError(t, os.Chmod(dir, 0o777)) // tasks run as other users
 	c := &cluster{setup: setup, T: t, root: t, dir: dir, address: testport.Address(t), storeURL: storeURL,
 		password: "the old password"}
 	require.NoError(t, os.Mkdir(c.path("lib"), 0o700)) // stands for /var/lib/perigee

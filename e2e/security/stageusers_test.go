@@ -9,26 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
-
-// stageUserOf returns the user of a job's stage.
-func stageUserOf(w *e2e.World, job string) api.StageUser {
-	w.Helper()
-	all, err := w.UnixUsers(w.Ctx)
-	require.NoError(w, err)
-	for _, s := range all {
-		if s.Stage == api.JobKey(job).Scope() && s.Own != nil {
-			return *s.Own
-		}
-	}
-	require.FailNow(w, "the stage has no user", "%s: %+v", job, all)
-	return api.StageUser{}
-}
 
 // publicPrograms returns shell commands with which any user can run a JVM and initdb.
 func publicPrograms(w *e2e.World) (java, initdb string) {
@@ -68,7 +53,7 @@ command: |
   `+initdb+` --no-sync -A trust -D ../db | sed -n 's/.*owned by user "\(.*\)".*/\1/p'
 `))
 	out := w.Must("run", job, "--logs")
-	name := stageUserOf(w, job).Name
+	name := w.StageUser(job).Name
 	require.Contains(t, out, strings.Join([]string{name, name, name, name, "home", name, name}, "\n")+"\n")
 }
 
@@ -79,7 +64,7 @@ func TestStageUsers_ChecksExecAndImagesOfSidecarsHaveTheAccount(t *testing.T) {
 	job := w.JobName("app")
 	w.Must("deploy", w.JobFile("app", e2e.SleeperJob+"health: {command: whoami}\n"+
 		"sidecars: [{name: guest, image: "+guest+"}]\n"))
-	name := stageUserOf(w, job).Name
+	name := w.StageUser(job).Name
 	require.Equal(t, name+"\n", w.Must("exec", job, "--", "whoami"))
 	require.Equal(t, name+"\n", w.Must("exec", job, "--process", "guest", "--", "/usr/bin/id", "-un"))
 }
@@ -183,7 +168,7 @@ command: echo %d $(whoami) >> data/starts && touch done && exec sleep 1000
 	})
 	w.AwaitReady(job, 1)
 	w.Must("rollback", job, "--to", "1", "--yes")
-	name := stageUserOf(w, job).Name
+	name := w.StageUser(job).Name
 	require.Equal(t, "1 nobody\n2 nobody\n2 "+name+"\n1 "+name+"\n", w.Must("exec", job, "--", "cat", "data/starts"))
 	require.Contains(t, w.Must("user", "switch", "--all"), "Nothing to change")
 }

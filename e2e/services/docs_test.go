@@ -53,7 +53,7 @@ func openPage(t *testing.T) *e2e.Page {
 	require.NoError(t, err)
 	dir, err := os.MkdirTemp(e2e.Built.Dir, "docs")
 	require.NoError(t, err)
-	require.NoError(t, os.Chmod(dir, 0o755)) // tasks run as nobody
+	require.NoError(t, os.Chmod(dir, 0o755)) // tasks run as other users
 	program := filepath.Join(dir, "checkout.py")
 	require.NoError(t, os.WriteFile(program, []byte(checkout), 0o644))
 	p := &e2e.Page{World: w, Job: w.Team + "/prod/checkout", Dir: dir}

@@ -24,9 +24,6 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 )
 
-// taskUser is an ordinary user. The executor runs as root.
-const taskUser = "nobody"
-
 // BenchmarkCachedArtifact times a whole run of `true`, from its request until it has succeeded, with mounted
 // artifacts of three sizes that the agent has cached. The goal is that no size takes 50 ms longer than one byte.
 func BenchmarkCachedArtifact(b *testing.B) {
@@ -42,7 +39,7 @@ func BenchmarkCachedArtifact(b *testing.B) {
 			for name, a := range artifacts {
 				a.Copy = new(false)
 				jobs[name] = s.deployBatch(container+"-"+name,
-					api.Spec{Command: "true", User: taskUser, Isolation: isolation, Artifacts: []api.Artifact{a}})
+					api.Spec{Command: "true", Isolation: isolation, Artifacts: []api.Artifact{a}})
 				jobs[name].run(1, 0) // fills the cache
 			}
 			syscall.Sync()
@@ -91,7 +88,7 @@ func BenchmarkCopiedArtifact(b *testing.B) {
 				shell("head -c 600M /dev/zero > memory; rm memory")
 			}
 			shell("mkdir original; cd original; curl -fsS " + test.artifact.URI + " | " + test.save)
-			spec := api.Spec{Command: "true", User: taskUser}
+			spec := api.Spec{Command: "true"}
 			without := s.deployBatch("without", spec)
 			spec.Artifacts = []api.Artifact{test.artifact}
 			with := s.deployBatch(test.name, spec)
@@ -138,7 +135,7 @@ func BenchmarkColdArtifact(b *testing.B) {
 	} {
 		b.Run(fmt.Sprint(format.name, "/copy=", format.copies), func(b *testing.B) {
 			s, took := s.in(b), samples{}
-			spec := api.Spec{Command: "true", User: taskUser, Isolation: api.IsolationFresh}
+			spec := api.Spec{Command: "true", Isolation: api.IsolationFresh}
 			without := s.deployBatch("without", spec)
 			without.run(1, 0) // caches the executor
 			for b.Loop() {

@@ -25,7 +25,7 @@ func BenchmarkPEX(b *testing.B) {
 	}
 	s := startWithOneAgent(b)
 	jobs := map[string]batchJob{"installed": s.deployBatch("installed",
-		api.Spec{Command: filepath.Join(*pexDir, "venv/bin/python") + " -c 'import app; app.main()'", User: taskUser})}
+		api.Spec{Command: filepath.Join(*pexDir, "venv/bin/python") + " -c 'import app; app.main()'"})}
 	pexes := []string{"default", "venv"}
 	for _, name := range pexes {
 		content, err := os.ReadFile(filepath.Join(*pexDir, name+".pex"))
@@ -33,7 +33,7 @@ func BenchmarkPEX(b *testing.B) {
 		pex := serve(b, "app.pex", content)
 		pex.Copy = new(false)
 		jobs[name] = s.deployBatch(name,
-			api.Spec{Command: "./app.pex", User: taskUser, Artifacts: []api.Artifact{pex}})
+			api.Spec{Command: "./app.pex", Artifacts: []api.Artifact{pex}})
 	}
 	for name, job := range jobs {
 		b.Logf("first start of %s: %v", name, job.timeToMain())

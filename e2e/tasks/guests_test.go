@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -22,10 +23,6 @@ func requireNoNestedContainers(w *e2e.World, sandbox string) {
 func sidecarsInOtherImages(w *e2e.World) {
 	job, image := w.JobName("shop"), e2e.PushGuest(w, func(*registrytest.Image) {})
 	other := e2e.PushGuest(w, func(i *registrytest.Image) { i.User, i.Files["/motd"] = "1234", "other\n" })
-	user := "1234"
-	if _, pex := w.Kind.(e2e.PEXFile); pex {
-		user = "65534" // what runs on the agent itself shares its user with the others
-	}
 	w.Must("deploy", w.JobFile("shop", strings.NewReplacer("GUEST", image, "OTHER", other).Replace(`
 job: JOB
 kind: service
@@ -44,6 +41,10 @@ after:
   - {name: upload, image: GUEST, command: 'echo no bucket >&2; exit 4'}
 `)))
 	w.AwaitReady(job, 1)
+	user := "1234"
+	if _, pex := w.Kind.(e2e.PEXFile); pex { // what runs on the agent itself shares its user with the others
+		user = fmt.Sprint(w.StageUser(job).ID)
+	}
 	task := w.AllTasks(job)[0]
 	require.Regexp(w, `^guest, red, on \d+\n$`, w.Must("logs", job+"/0", "--process", "proxy"))
 	w.Await(job, "the usage of the sidecar is known", func() bool {
