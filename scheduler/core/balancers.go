@@ -55,7 +55,6 @@ type ChangeUpstreams struct {
 	Service      BalancedService
 	Add, Remove  []*record.Upstream
 	Keep         []*record.Upstream // confirmed before, and sent again in case the load balancer lost them
-	Replace      bool               // Add is the complete list: the load balancer should have no others
 	Delete       bool               // the job is being removed, and Remove has all of its remaining instances
 }
 
@@ -129,7 +128,7 @@ func (b *balancers) edit(j *job) *record.Upstreams {
 // load sets the load balancer state of the job's tasks from its record.
 func (b *balancers) load(j *job) {
 	known := upstreamAdded
-	if j.upstreams.rec.Replace { // they may have been removed since the restored backup
+	if j.upstreams.rec.Restored { // they may have been removed since the restored backup
 		known = upstreamPending
 	}
 	for _, u := range j.upstreams.rec.All {
@@ -189,7 +188,7 @@ func (b *balancers) syncJob(j *job) {
 	case j.upstreams == nil:
 		j.upstreams = &upstreams{entry: entryOf(&record.Upstreams{Job: j.rec.Key})}
 	case len(add)+len(remove) == 0 && len(j.upstreams.rec.All) == 0:
-		if !j.upstreams.rec.Replace || j.rec.Removing || spec.Balancer == nil { // else the replacement is still due
+		if !j.upstreams.rec.Restored || j.rec.Removing || spec.Balancer == nil { // else see findOutdated
 			b.deleteUpstreams(j)
 		}
 		return
@@ -216,15 +215,13 @@ func (b *balancers) syncJob(j *job) {
 		}
 	}
 	j.upstreams.hasTriedRemoval = j.rec.Removing
-	rec.Change = &record.UpstreamChange{Id: b.newID(), Add: add, Remove: remove, Replace: rec.Replace && len(add) > 0,
+	rec.Change = &record.UpstreamChange{Id: b.newID(), Add: add, Remove: remove,
 		Delete: j.rec.Removing && len(add) == 0 && len(remove) == len(rec.All) && !j.upstreams.foreign}
 	rec.Change.CreatedAt = b.now
-	if isLeaving || rec.Change.Replace {
-		if successor := b.successor(j); successor != nil {
-			rec.Change.Replace, rec.Change.Delete = false, false
-			if isLeaving { // keep the successor's path and options
-				rec.Service = encodeService(successor.target().class.spec)
-			}
+	if isLeaving {
+		if successor := b.successor(j); successor != nil { // keep its path and options
+			rec.Change.Delete = false
+			rec.Service = encodeService(successor.target().class.spec)
 		}
 	}
 	for _, u := range slices.Concat(add, remove) {
@@ -256,7 +253,7 @@ func (b *balancers) send(j *job) {
 	u.sent = true
 	c := u.rec.Change
 	b.ready.Upstreams = append(b.ready.Upstreams, ChangeUpstreams{Job: j.rec.Key, Request: c.Id, Service: u.service(),
-		Add: c.Add, Remove: c.Remove, Keep: unchangedUpstreams(u.rec.All, c), Replace: c.Replace, Delete: c.Delete})
+		Add: c.Add, Remove: c.Remove, Keep: unchangedUpstreams(u.rec.All, c), Delete: c.Delete})
 }
 
 // unchangedUpstreams returns the upstreams that c neither adds nor removes.
@@ -292,7 +289,7 @@ func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 		switch w := wanted[u.Address]; {
 		case w == nil, w.Group != u.Group: // the load balancer identifies upstreams by address and group
 			remove = append(remove, u)
-		case !u.Unsure && !j.upstreams.rec.Replace:
+		case !u.Unsure && !j.upstreams.rec.Restored:
 			registered[u.Address] = true
 			if w.Task != u.Task { // a new task reuses the port of one that ended
 				b.edit(j).All[i].Task = w.Task

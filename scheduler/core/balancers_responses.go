@@ -34,7 +34,7 @@ func (b *balancers) handleResponse(e UpstreamsChanged) {
 	rec.All = unchangedUpstreams(rec.All, req)
 	remaining := req.Add
 	if e.Done {
-		rec.Replace = rec.Replace && len(req.Add) == 0
+		rec.Restored = rec.Restored && len(req.Add) == 0
 	} else { // the load balancer may or may not have them
 		remaining = slices.Concat(req.Add, req.Remove)
 	}

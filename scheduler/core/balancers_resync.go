@@ -25,7 +25,10 @@ type ListingUpstreams struct{}
 type UpstreamsListed map[string][]ListedUpstream
 
 // ListedUpstream is an instance as the load balancer lists it.
-type ListedUpstream struct{ Address, Group string }
+type ListedUpstream struct {
+	Address, Group string
+	Task           string // the ID that its scheduler has sent with it
+}
 
 func (ListingUpstreams) isInput() {}
 func (UpstreamsListed) isInput()  {}
@@ -33,8 +36,11 @@ func (UpstreamsListed) isInput()  {}
 // DefaultUpstreamGroup is the group of instances whose job sets none.
 const DefaultUpstreamGroup = "default"
 
-func toListed(u *record.Upstream) ListedUpstream {
-	return ListedUpstream{u.Address, cmp.Or(u.Group, DefaultUpstreamGroup)}
+// upstreamKey is how a load balancer identifies an instance of a service.
+type upstreamKey struct{ address, group string }
+
+func keyOfUpstream(u *record.Upstream) upstreamKey {
+	return upstreamKey{u.Address, cmp.Or(u.Group, DefaultUpstreamGroup)}
 }
 
 // handleList compares the load balancer's listed instances with the confirmed ones.
@@ -50,30 +56,55 @@ func (b *balancers) handleList(list UpstreamsListed) {
 		if slices.ContainsFunc(jobs, b.changedSinceList) {
 			continue
 		}
-		if len(jobs) == 1 {
-			b.replaceWithNone(jobs[0], list[service])
+		if len(jobs) > 0 {
+			b.findOutdated(jobs, list[service])
 		}
 		b.compare(jobs, list[service])
 	}
 }
 
-// replaceWithNone removes the listed instances of a restored job that wants none. A request cannot replace a service's
-// instances with an empty list, so it has to name those that were added after the backup.
-func (b *balancers) replaceWithNone(j *job, listed []ListedUpstream) {
-	if !j.upstreams.rec.Replace || len(j.upstreams.rec.All) > 0 || j.rec.Instances > 0 && !j.rec.Paused {
-		return
+// findOutdated has a job of a service remove the instances that this cluster added after a restored backup. Their
+// tasks' IDs tell them from the instances of other schedulers.
+func (b *balancers) findOutdated(jobs []*job, listed []ListedUpstream) {
+	known := map[upstreamKey]bool{}
+	for _, j := range jobs {
+		for _, u := range j.upstreams.rec.All {
+			known[keyOfUpstream(u)] = true
+		}
+		if rec := j.upstreams.rec; rec.Restored && len(rec.All) == 0 { // it was kept only for this list
+			b.edit(j).Restored = false
+			b.touch(j)
+		}
 	}
-	rec := b.edit(j)
-	rec.Replace = false
+	j := jobs[0]
 	for _, l := range listed {
-		u := &record.Upstream{Address: l.Address, Unsure: true}
+		t := b.taskByID[l.Task]
+		isOfOtherJob := t != nil && t.live() && t.job != j
+		if known[upstreamKey{l.Address, l.Group}] || isOfOtherJob || !b.isOfEarlierIncarnation(l.Task) {
+			continue
+		}
+		u := &record.Upstream{Address: l.Address, Task: l.Task, Unsure: true}
 		if l.Group != DefaultUpstreamGroup {
 			u.Group = l.Group
 		}
+		rec := b.edit(j)
 		rec.All = append(rec.All, u)
+		b.touch(j)
 	}
-	slices.SortStableFunc(rec.All, func(x, y *record.Upstream) int { return cmp.Compare(x.Address, y.Address) })
-	b.touch(j)
+}
+
+// isOfEarlierIncarnation reports whether an earlier incarnation of this cluster has assigned an ID. A test cluster
+// begins with its restore.
+func (s *state) isOfEarlierIncarnation(id string) bool {
+	for _, r := range slices.Backward(s.cluster.Restores) {
+		if r.At == s.cluster.CreatedAt {
+			return false
+		}
+		if r.Incarnation == IncarnationOf(id) {
+			return true
+		}
+	}
+	return false
 }
 
 func (b *balancers) changedSinceList(j *job) bool {
@@ -83,14 +114,14 @@ func (b *balancers) changedSinceList(j *job) bool {
 // compare finds the instances of a service that the load balancer has lost, and detects whether other schedulers also
 // use the service.
 func (b *balancers) compare(jobs []*job, listed []ListedUpstream) {
-	foreign := map[ListedUpstream]bool{}
+	foreign := map[upstreamKey]bool{}
 	for _, u := range listed {
-		foreign[u] = true
+		foreign[upstreamKey{u.Address, u.Group}] = true
 	}
 	for _, j := range jobs {
 		var lost []*record.Upstream
 		for _, u := range j.upstreams.rec.All {
-			if !foreign[toListed(u)] && !u.Unsure {
+			if !foreign[keyOfUpstream(u)] && !u.Unsure {
 				lost = append(lost, u)
 			}
 		}
@@ -98,7 +129,7 @@ func (b *balancers) compare(jobs []*job, listed []ListedUpstream) {
 	}
 	for _, j := range jobs {
 		for _, u := range j.upstreams.rec.All {
-			delete(foreign, toListed(u))
+			delete(foreign, keyOfUpstream(u))
 		}
 	}
 	for _, j := range jobs {
@@ -121,12 +152,12 @@ func (b *balancers) resendLost(j *job, lost []*record.Upstream) {
 	b.emit(&record.Event{Type: "job.balancer_lost", Job: j.rec.Key, Deploy: j.rec.Deploy,
 		Message: formatAddresses(lost),
 		Reason:  "the load balancer no longer lists them: Perigee adds them again", Actor: byPerigee})
-	missing := map[ListedUpstream]bool{}
+	missing := map[upstreamKey]bool{}
 	for _, l := range lost {
-		missing[toListed(l)] = true
+		missing[keyOfUpstream(l)] = true
 	}
 	for _, known := range b.edit(j).All {
-		known.Unsure = known.Unsure || missing[toListed(known)]
+		known.Unsure = known.Unsure || missing[keyOfUpstream(known)]
 	}
 	b.touch(j)
 }

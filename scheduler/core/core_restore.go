@@ -64,7 +64,7 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 			b.oneOffs[m.Key] = m.OneOff != ""
 		case *record.Upstreams: // the lost incarnation may have changed them
 			next := proto.CloneOf(m)
-			next.Change, next.Replace, next.RetryAt = nil, true, 0
+			next.Change, next.Restored, next.RetryAt = nil, true, 0
 			b.put(key, next)
 		case *record.Webhook:
 			next := proto.CloneOf(m)

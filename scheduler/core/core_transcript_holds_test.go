@@ -110,14 +110,15 @@ func (w *world) parseQuota(args []string) Op {
 	return op
 }
 
-// upstreamsListed parses a load balancer's list: SERVICE=ADDRESS[@GROUP],… for each service.
+// upstreamsListed parses a load balancer's list: SERVICE=ADDRESS[@GROUP][/TASK],… for each service.
 func (w *world) upstreamsListed(args []string) Input {
 	list := UpstreamsListed{}
 	for _, arg := range args {
 		service, all, _ := strings.Cut(arg, "=")
 		for _, u := range strings.Split(all, ",") {
+			u, task, _ := strings.Cut(u, "/")
 			address, group, _ := strings.Cut(u, "@")
-			list[service] = append(list[service], ListedUpstream{address, cmp.Or(group, DefaultUpstreamGroup)})
+			list[service] = append(list[service], ListedUpstream{address, cmp.Or(group, DefaultUpstreamGroup), task})
 		}
 	}
 	return list
@@ -136,9 +137,6 @@ func (w *world) printUpstreams(c ChangeUpstreams) {
 	list("+", c.Add)
 	list("-", c.Remove)
 	list("=", c.Keep)
-	if c.Replace {
-		text += " and nothing else"
-	}
 	if c.Delete {
 		text += " and deletes the service"
 	}

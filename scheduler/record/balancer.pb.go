@@ -33,7 +33,7 @@ type Upstreams struct {
 	Failures      uint32                 `protobuf:"varint,5,opt,name=failures,proto3" json:"failures,omitempty"` // failed requests in a row
 	RetryAt       int64                  `protobuf:"varint,6,opt,name=retry_at,proto3" json:"retry_at,omitempty"`
 	LastResponse  string                 `protobuf:"bytes,7,opt,name=last_response,proto3" json:"last_response,omitempty"` // last response of the load balancer
-	Replace       bool                   `protobuf:"varint,8,opt,name=replace,proto3" json:"replace,omitempty"`            // the load balancer's content is unknown: the next request replaces all of it
+	Restored      bool                   `protobuf:"varint,8,opt,name=restored,proto3" json:"restored,omitempty"`          // from a backup: the load balancer may lack these instances, and have later ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -117,9 +117,9 @@ func (x *Upstreams) GetLastResponse() string {
 	return ""
 }
 
-func (x *Upstreams) GetReplace() bool {
+func (x *Upstreams) GetRestored() bool {
 	if x != nil {
-		return x.Replace
+		return x.Restored
 	}
 	return false
 }
@@ -205,7 +205,6 @@ type UpstreamChange struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Add           []*Upstream            `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*Upstream            `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
-	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`         // replace the load balancer's whole list with add
 	Delete        bool                   `protobuf:"varint,5,opt,name=delete,proto3" json:"delete,omitempty"`           // the job was removed
 	CreatedAt     int64                  `protobuf:"varint,120,opt,name=created_at,proto3" json:"created_at,omitempty"` // Unix ms; 0 from earlier releases
 	unknownFields protoimpl.UnknownFields
@@ -263,13 +262,6 @@ func (x *UpstreamChange) GetRemove() []*Upstream {
 	return nil
 }
 
-func (x *UpstreamChange) GetReplace() bool {
-	if x != nil {
-		return x.Replace
-	}
-	return false
-}
-
 func (x *UpstreamChange) GetDelete() bool {
 	if x != nil {
 		return x.Delete
@@ -288,7 +280,7 @@ var File_scheduler_record_balancer_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_balancer_proto_rawDesc = "" +
 	"\n" +
-	"\x1fscheduler/record/balancer.proto\x12\x11perigee.record.v1\"\x99\x02\n" +
+	"\x1fscheduler/record/balancer.proto\x12\x11perigee.record.v1\"\x9b\x02\n" +
 	"\tUpstreams\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\fR\aservice\x12-\n" +
@@ -296,23 +288,22 @@ const file_scheduler_record_balancer_proto_rawDesc = "" +
 	"\x06change\x18\x04 \x01(\v2!.perigee.record.v1.UpstreamChangeR\x06change\x12\x1a\n" +
 	"\bfailures\x18\x05 \x01(\rR\bfailures\x12\x1a\n" +
 	"\bretry_at\x18\x06 \x01(\x03R\bretry_at\x12$\n" +
-	"\rlast_response\x18\a \x01(\tR\rlast_response\x12\x18\n" +
-	"\areplace\x18\b \x01(\bR\areplace\"z\n" +
+	"\rlast_response\x18\a \x01(\tR\rlast_response\x12\x1a\n" +
+	"\brestored\x18\b \x01(\bR\brestored\"z\n" +
 	"\bUpstream\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04task\x18\x02 \x01(\tR\x04task\x12\x12\n" +
 	"\x04rack\x18\x03 \x01(\tR\x04rack\x12\x16\n" +
 	"\x06unsure\x18\x04 \x01(\bR\x06unsure\x12\x14\n" +
-	"\x05group\x18\x05 \x01(\tR\x05group\"\xd6\x01\n" +
+	"\x05group\x18\x05 \x01(\tR\x05group\"\xc2\x01\n" +
 	"\x0eUpstreamChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
 	"\x03add\x18\x02 \x03(\v2\x1b.perigee.record.v1.UpstreamR\x03add\x123\n" +
-	"\x06remove\x18\x03 \x03(\v2\x1b.perigee.record.v1.UpstreamR\x06remove\x12\x18\n" +
-	"\areplace\x18\x04 \x01(\bR\areplace\x12\x16\n" +
+	"\x06remove\x18\x03 \x03(\v2\x1b.perigee.record.v1.UpstreamR\x06remove\x12\x16\n" +
 	"\x06delete\x18\x05 \x01(\bR\x06delete\x12\x1e\n" +
 	"\n" +
 	"created_at\x18x \x01(\x03R\n" +
-	"created_atB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"created_atJ\x04\b\x04\x10\x05B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_balancer_proto_rawDescOnce sync.Once

@@ -19,6 +19,7 @@ type balancer struct {
 	upstreams map[string]map[string]bool  // addresses, by service
 	outcomes  map[string]*balancerOutcome // by request
 	lost      map[upstream]bool           // those that a fault removed and that have not been re-added
+	tasks     map[upstream]string         // that each was last added for
 }
 
 // upstream is an address of a service. Services reuse each other's addresses.
@@ -83,7 +84,7 @@ func (b *balancer) apply(w *world, c core.ChangeUpstreams, o *balancerOutcome) {
 		w.trace("load balancer does it, and nobody learns of it")
 	}
 	addrs := b.upstreams[c.Service.Service]
-	if addrs == nil || c.Replace {
+	if addrs == nil {
 		addrs = map[string]bool{}
 		b.upstreams[c.Service.Service] = addrs
 	}
@@ -92,6 +93,7 @@ func (b *balancer) apply(w *world, c core.ChangeUpstreams, o *balancerOutcome) {
 	}
 	for _, u := range slices.Concat(c.Keep, c.Add) {
 		addrs[u.Address] = true
+		b.tasks[upstream{c.Service.Service, u.Address}] = u.Task
 		delete(b.lost, upstream{c.Service.Service, u.Address})
 	}
 }

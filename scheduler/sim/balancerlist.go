@@ -57,7 +57,8 @@ func (s *schedulerProcess) listUpstreams() {
 			for service, addrs := range w.balancer.upstreams {
 				for address := range addrs {
 					list[service] = append(list[service],
-						core.ListedUpstream{Address: address, Group: core.DefaultUpstreamGroup})
+						core.ListedUpstream{Address: address, Group: core.DefaultUpstreamGroup,
+							Task: w.balancer.tasks[upstream{service, address}]})
 				}
 			}
 			schedule(latency(), func() {

@@ -123,6 +123,7 @@ func newWorld(opts Options) *world {
 	w.rng = rand.New(w.pcg)
 	w.balancer = balancer{
 		upstreams: map[string]map[string]bool{}, outcomes: map[string]*balancerOutcome{}, lost: map[upstream]bool{},
+		tasks: map[upstream]string{},
 	}
 	w.checks = newChecks(w)
 	w.journal = newJournal(w)

@@ -63,7 +63,7 @@ type request struct {
 	Service            service    `json:"loadBalancerService"`
 	Add                []upstream `json:"addUpstreams"`
 	Remove             []upstream `json:"removeUpstreams"`
-	Replace            []upstream `json:"replaceUpstreams"`
+	Replace            []upstream `json:"replaceUpstreams"` // always empty, since other schedulers may share the service
 	Action             string     `json:"action"`
 	NoDuplicates       bool       `json:"noDuplicateUpstreams"`
 	NoValidate         bool       `json:"noValidate"`
@@ -107,11 +107,8 @@ func encodeRequest(c core.ChangeUpstreams) ([]byte, error) {
 			AdditionalPaths: append([]string{}, s.Paths...),
 			Groups:          s.Groups, Options: s.Options, Template: s.Template,
 			Domains: append([]string{}, s.Domains...)}}
-	switch {
-	case c.Delete:
+	if c.Delete {
 		out.Action = "DELETE"
-	case c.Replace: // cannot be combined with other changes
-		out.Add, out.Remove, out.Replace = []upstream{}, []upstream{}, out.Add
 	}
 	if out.Service.Options == nil {
 		out.Service.Options = map[string]any{}

@@ -123,6 +123,7 @@ func readList(body io.Reader) (core.UpstreamsListed, error) {
 			Upstreams []struct {
 				Address string `json:"upstream"`
 				Group   string `json:"group"`
+				Task    string `json:"requestId"`
 			} `json:"upstreams"`
 		}
 		if err := in.Decode(&s); err != nil {
@@ -132,8 +133,8 @@ func readList(body io.Reader) (core.UpstreamsListed, error) {
 			return nil, errNoServiceID
 		}
 		for _, u := range s.Upstreams {
-			list[s.Service.ID] = append(list[s.Service.ID],
-				core.ListedUpstream{Address: u.Address, Group: cmp.Or(u.Group, core.DefaultUpstreamGroup)})
+			list[s.Service.ID] = append(list[s.Service.ID], core.ListedUpstream{
+				Address: u.Address, Group: cmp.Or(u.Group, core.DefaultUpstreamGroup), Task: u.Task})
 		}
 	}
 	if _, err := in.Token(); err != nil {

@@ -44,7 +44,8 @@ func TestList(t *testing.T) {
 				{"service": {"serviceId": "idle"}, "upstreams": []}]`))
 		})
 		list := core.UpstreamsListed{
-			"shop": {{Address: "a1:31000", Group: "default"}, {Address: "a2:31000", Group: "canary"}},
+			"shop": {{Address: "a1:31000", Group: "default", Task: "t1"},
+				{Address: "a2:31000", Group: "canary", Task: "Shop-1-2-LB_UPDATE"}},
 		}
 		require.Equal(t, []core.Input{
 			core.ListingUpstreams{}, list, core.ListingUpstreams{}, list, core.ListingUpstreams{}, list,

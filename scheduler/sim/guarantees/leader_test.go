@@ -185,9 +185,6 @@ func (w *world) changeUpstreams(c core.ChangeUpstreams) {
 		if delay > 0 && w.core != sender { // the request never arrived
 			return
 		}
-		if c.Replace {
-			clear(w.upstreams)
-		}
 		for _, u := range c.Remove {
 			delete(w.upstreams, u.Task)
 		}
