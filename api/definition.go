@@ -76,6 +76,9 @@ type AttachedVolume struct {
 	Size Bytes `json:"size,omitempty"`
 	// OneOff, if set, is what the task does with this volume in place of running its command.
 	OneOff OneOff `json:"one_off,omitempty"`
+	// Opening is what the task records in the volume. It is zero for a one-off task, which follows any opening.
+	Opening VolumeOpening `json:"opening,omitzero"`
+	Known   KnownOpenings `json:"known,omitzero"`
 }
 
 // OneOff is the purpose of a task that the scheduler starts on a volume for a user's request.
@@ -198,6 +201,8 @@ type Report struct {
 	// LostVolume is set at the end of a task that did not start because a persistent volume's disk was wiped or
 	// replaced. It is the volume's ID.
 	LostVolume string `json:"lost_volume,omitempty"`
+	// UnknownOpenings is set at the end of a task that did not start because of them, by the IDs of the volumes.
+	UnknownOpenings map[string]VolumeOpening `json:"unknown_openings,omitempty"`
 	// MachineFault is set at the end of a task that a full or broken disk has failed before any of its processes started.
 	MachineFault bool `json:"machine_fault,omitempty"`
 	// Volumes has new measurements of persistent volumes, by ID.

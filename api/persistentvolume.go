@@ -27,6 +27,12 @@ type PersistentVolume struct {
 	Abandoned bool      `json:"abandoned,omitempty"`
 	Problem   string    `json:"problem,omitempty"` // what is wrong with it, and what to do
 	CreatedAt time.Time `json:"created_at"`        // when the scheduler decided to create it
+	// Other machines that have the volume, if its instance waits for a choice among them.
+	Copies []string `json:"copies,omitempty"`
+	// IDs of the volumes that its instance may have used instead, if it waits for a choice after a restore.
+	Rivals []string `json:"rivals,omitempty"`
+	// Deploy that last opened it, if the scheduler does not know of that, and no other spec starts on it.
+	UnknownDeploy int `json:"unknown_deploy,omitempty"`
 	// Last measurement of its data; absent if there is none.
 	Usage *VolumeUsage `json:"usage,omitempty"`
 }

@@ -14,13 +14,15 @@ var volumeEvents = kindTable{
 	types: []typeRow{
 		volumeEvent("created", "Mesos has created the volume.", "has 50GiB"),
 		volumeEvent("grown", "The volume has a new size.", "has 80GiB"),
-		volumeEvent("stuck", "Its reservation cannot be made or changed for now, or it was not safe to remove.",
+		volumeEvent("stuck", "Its reservation cannot be made or changed for now, it was not safe to remove, "+
+			"or its instance waits for a user's decision.",
 			"needs 2 CPUs more on agent17.example.com, which lacks the capacity"),
 		volumeEvent("orphaned", "No instance needs the volume. It is used again when its instance returns.",
 			"is kept, but not used: the job was removed"),
 		volumeEvent("abandoned", "The instance has given up the volume. Its data is kept.",
 			"is kept, but will not be used again: abandoned by ann"),
-		volumeEvent("reattached", "The instance has got an abandoned volume back.", "is used again"),
+		volumeEvent("reattached", "The instance has got an abandoned volume back, or a user has chosen the volume.",
+			"is used again"),
 		volumeEvent("lost", "Its agent no longer has the volume or its data. The instance waits for an operator.",
 			"is lost: the agent on agent17.example.com no longer has it"),
 		volumeEvent("found", "An agent has a volume that was lost, or that a restored backup lacks.",

@@ -19,7 +19,7 @@ import (
 func volumeCommand(a *app) *cobra.Command {
 	return noun("volume", "List, open, abandon and remove persistent volumes", listVolumesCommand(a),
 		showVolumeCommand(a), execVolumeCommand(a), abandonVolumeCommand(a), reattachVolumeCommand(a),
-		removeVolumeCommand(a))
+		acceptVolumeCommand(a), removeVolumeCommand(a))
 }
 
 func listVolumesCommand(a *app) *cobra.Command {
@@ -214,19 +214,58 @@ func (a *app) confirmVolume(
 
 func reattachVolumeCommand(a *app) *cobra.Command {
 	var yes bool
+	var host string
 	c := &cobra.Command{
-		Use: "reattach VOLUME", Short: "Give an abandoned volume back to its instance", Args: cobra.ExactArgs(1),
+		Use: "reattach VOLUME", Short: "Give an abandoned volume back to its instance, or choose among candidates",
+		Long: "Give an abandoned volume back to its instance. If an instance waits for a choice, because a restore has " +
+			"left two volumes or another machine has a copy of its volume, say which one has the current data.",
+		Example: "  perigee volume reattach k3xq-000004\n  perigee volume reattach k3xq-000004 --host agent18",
+		Args:    cobra.ExactArgs(1),
 		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
 			question := "Restart the instance on " + v.Describe() + ", and abandon the volumes that it has got since?"
-			if err := a.confirmVolume(cmd.Context(), c, v, yes || !v.Abandoned, question); err != nil {
+			if len(v.Copies) > 0 {
+				question = fmt.Sprintf("Use the data on %s for %s from now on, and ignore the other machines?",
+					cmp.Or(host, v.Copies[0]), v.Describe())
+			}
+			hasEffect := v.Abandoned || len(v.Copies)+len(v.Rivals) > 0
+			if err := a.confirmVolume(cmd.Context(), c, v, yes || !hasEffect, question); err != nil {
 				return err
 			}
-			changed, err := c.ReattachVolume(cmd.Context(), v.ID, v.Job, client.WriteOptions{})
+			changed, err := c.ReattachVolumeOn(cmd.Context(), v.ID, v.Job, host, client.WriteOptions{})
 			if err != nil {
 				return err
 			}
-			return a.printResult(changed, changed.Changed, nil, "Volume "+v.ID+" belongs to its instance again.",
-				"Volume "+v.ID+" is not abandoned.")
+			done := "Volume " + v.ID + " belongs to its instance again."
+			if v.Abandoned && len(v.Copies) > 0 {
+				done = "Volume " + v.ID + " has moved, and is still abandoned. Reattach it again to use it."
+			}
+			return a.printResult(changed, changed.Changed, nil, done, "Volume "+v.ID+" is not abandoned.")
+		}),
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().StringVar(&host, "host", "", "use the data on this machine, if several have the volume")
+	return c
+}
+
+func acceptVolumeCommand(a *app) *cobra.Command {
+	var yes bool
+	c := &cobra.Command{
+		Use: "accept VOLUME", Short: "Let the job's spec start on a volume that an unknown deploy has opened",
+		Long: "After a restore, a volume may have the data of a deploy that the scheduler no longer knows, and only that " +
+			"deploy's spec starts on it. This lets other specs start on all volumes of the instance.",
+		Args: cobra.ExactArgs(1),
+		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
+			question := fmt.Sprintf("Start the job's spec on %s, although deploy %d may have changed the data?",
+				v.Describe(), v.UnknownDeploy)
+			if err := a.confirmVolume(cmd.Context(), c, v, yes || v.UnknownDeploy == 0, question); err != nil {
+				return err
+			}
+			changed, err := c.AcceptVolume(cmd.Context(), v.ID, v.Job, client.WriteOptions{})
+			if err != nil {
+				return err
+			}
+			return a.printResult(changed, changed.Changed, nil, "The instance may start on volume "+v.ID+".",
+				"No task has found an unknown deploy on volume "+v.ID+".")
 		}),
 	}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")

@@ -25,6 +25,9 @@ func (t *task) reportStatus(s agent.Status, r api.Report) {
 		return
 	}
 	t.terminal = r.Phase == api.PhaseEnd
+	if t.terminal {
+		r.UnknownOpenings = t.unknownOpenings()
+	}
 	t.stopping = t.stopping || s.State == agent.Killing
 	r.Lingers = r.Lingers && !t.stopping
 	t.lingers = r.Lingers

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,8 +13,10 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
+	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/executor/volume"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
@@ -24,6 +27,9 @@ const volumeLockInterval = 200 * time.Millisecond
 type persistentVolume struct {
 	*volume.Volume
 	path string // absolute; a mount in an image, and otherwise a link in the sandbox
+
+	unknown *api.VolumeOpening // the last opening, if the task must not follow it
+	unmark  func()             // see markProcesses; usually nil
 }
 
 // openVolumes locks and prepares the task's persistent volumes.
@@ -46,6 +52,44 @@ func (t *task) openVolumes(ctx context.Context) error {
 			return fmt.Errorf("volume %s: %w", v.Name, err)
 		}
 	}
+	for _, v := range t.volumes {
+		if v.unknown != nil {
+			return fmt.Errorf("volume %s %s", v.Name, v.unknown.Refusal(v.ID))
+		}
+	}
+	return t.markProcesses()
+}
+
+// unknownOpenings returns the openings that the task has refused to follow, by the IDs of their volumes.
+func (t *task) unknownOpenings() (all map[string]api.VolumeOpening) {
+	for _, v := range t.volumes {
+		if v.unknown == nil {
+			continue
+		}
+		if all == nil {
+			all = map[string]api.VolumeOpening{}
+		}
+		all[v.ID] = *v.unknown
+	}
+	return all
+}
+
+// markProcesses lets the next task on each volume find the processes of this one.
+func (t *task) markProcesses() (err error) {
+	if len(t.volumes) == 0 {
+		return nil
+	}
+	first := &t.volumes[0]
+	mark := first.Mark()
+	if first.unmark, err = mark.Set(); err != nil { // the agent has a hard limit
+		log.Printf("only the lock keeps the next task off this one's volumes: %v", err)
+		return nil
+	}
+	for _, v := range t.volumes {
+		if err := v.RecordProcesses(mark, t.user); err != nil {
+			return fmt.Errorf("volume %s: %w", v.Name, err)
+		}
+	}
 	return nil
 }
 
@@ -58,9 +102,13 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 	if !inImage {
 		path = filepath.Join(sandbox, path)
 	}
-	t.volumes = append(t.volumes, persistentVolume{v, path})
+	t.volumes = append(t.volumes, persistentVolume{Volume: v, path: path})
 	if err := t.lockVolume(ctx, v); err != nil {
 		return err
+	}
+	if last, ok := v.UnknownOpening(); ok {
+		t.volumes[len(t.volumes)-1].unknown = &last
+		return nil // openVolumes fails once it has checked the others, so that one decision settles all
 	}
 	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil
 	if t.isConfined() {
@@ -72,24 +120,43 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 // lockVolume waits until no other task uses a volume. Mesos does not ensure that if an agent has returned with a new ID,
 // or has failed to kill a process.
 func (t *task) lockVolume(ctx context.Context, v *volume.Volume) error {
-	locked, err := v.TryLock()
-	if locked || err != nil {
-		return err
-	}
-	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, fmt.Sprintf("waits for volume %s: a process of an "+
-		"earlier task still uses it; if it does not exit, kill it on %s", v.Name, t.definition.Host))
-	for !locked && err == nil {
-		retry.Sleep(ctx, volumeLockInterval)
-		if ctx.Err() != nil {
+	reported := ""
+	for {
+		locked, err := v.TryLock()
+		if err != nil {
+			return err
+		}
+		earlier := v.EarlierProcesses()
+		if locked && len(earlier) == 0 {
+			break
+		}
+		if reported == "" {
+			reported = describeVolumeWait(v.Name, t.definition.Host, earlier)
+			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, reported)
+		}
+		if retry.Sleep(ctx, volumeLockInterval) != nil {
 			return context.Cause(ctx)
 		}
-		locked, err = v.TryLock()
 	}
-	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
-	return err
+	if reported != "" {
+		t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
+	}
+	return nil
 }
 
-// exposeVolumes leaves each volume's data at its path. It runs after everything that could take the path.
+// describeVolumeWait says what a task waits for. earlier is empty if only the lock shows that there is a process.
+func describeVolumeWait(name, host string, earlier []process.Marked) string {
+	const maxNamed = 5
+	message := "waits for volume " + name + ": a process of an earlier task still uses it; " +
+		"if it does not exit, kill it on " + host
+	if len(earlier) == 0 {
+		return message
+	}
+	return message + ": " + english.ListFunc(earlier, maxNamed, process.Marked.String)
+}
+
+// exposeVolumes leaves each volume's data at its path, and records the opening. It runs after everything that could take
+// the path.
 func (t *task) exposeVolumes() (err error) {
 	sandbox := t.config.Agent.Sandbox
 	for _, v := range t.volumes {
@@ -102,7 +169,15 @@ func (t *task) exposeVolumes() (err error) {
 			return fmt.Errorf("volume %s: %w", v.Name, err)
 		}
 	}
-	return t.checkVolumePaths()
+	if err := t.checkVolumePaths(); err != nil {
+		return err
+	}
+	for _, v := range t.volumes { // only now, so that a task that cannot get its files has opened nothing
+		if err := v.RecordOpening(); err != nil {
+			return fmt.Errorf("volume %s: %w", v.Name, err)
+		}
+	}
+	return nil
 }
 
 // checkVolumePaths ensures that no process in the calling thread's container mistakes another directory for a volume.
@@ -133,6 +208,9 @@ func (t *task) diagnoseVolumes(o *outcome) {
 
 func (t *task) closeVolumes() {
 	for _, v := range t.volumes {
+		if v.unmark != nil {
+			v.unmark()
+		}
 		v.Close()
 	}
 }

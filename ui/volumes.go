@@ -26,6 +26,9 @@ func (s *Server) addVolumePages() {
 				"The old data is kept, and you can reattach it."),
 		volumeAction("reattach", "Reattach", "belongs to its instance again", (*client.Client).ReattachVolume,
 			"Restarts the instance on this volume, and abandons the volumes that it has got since."),
+		volumeAction("accept", "Accept", "is accepted", (*client.Client).AcceptVolume,
+			"Starts the job's spec on data that a deploy has opened which the scheduler does not know of."),
+		chooseMachineAction(),
 		volumeAction("remove", "Remove", "is being removed", (*client.Client).RemoveVolume,
 			"Destroys the volume with all its data. This cannot be undone."),
 		volumeAction("forget", "Forget", "is forgotten", (*client.Client).ForgetVolume,
@@ -49,4 +52,22 @@ func volumeAction(name, label, outcome string, change volumeChange, explain stri
 			_, err := change(v.Client, v.ctx(), v.query("volume"), form.Get("job"), writeOptions())
 			return "Volume " + v.query("volume") + " " + outcome + ".", "", err
 		}}
+}
+
+// chooseMachineAction returns the action that reattaches a volume on one of the machines that have it.
+func chooseMachineAction() *action {
+	a := volumeAction("reattach", "Choose a machine", "", nil,
+		"Uses the data on one machine from now on. Make sure that no task still runs on the others.")
+	confirmation := a.fields
+	a.name = "choose"
+	a.fields = func(v *visit) ([]field, error) {
+		fields, err := confirmation(v)
+		host := field{Name: "host", Label: "Host name of the machine with the current data", Required: true}
+		return append([]field{host}, fields...), err
+	}
+	a.do = func(v *visit, form url.Values) (string, string, error) {
+		_, err := v.ReattachVolumeOn(v.ctx(), v.query("volume"), form.Get("job"), form.Get("host"), writeOptions())
+		return "Volume " + v.query("volume") + " is on " + form.Get("host") + ".", "", err
+	}
+	return a
 }

@@ -41,7 +41,20 @@ func (c *Client) AbandonVolume(ctx context.Context, id, job string, o WriteOptio
 
 // ReattachVolume undoes AbandonVolume. The volumes that the instance has got since are abandoned in turn.
 func (c *Client) ReattachVolume(ctx context.Context, id, job string, o WriteOptions) (*api.Changed, error) {
-	return c.changeVolume(ctx, http.MethodPost, volumePath(id)+"/reattach", job, o)
+	return c.ReattachVolumeOn(ctx, id, job, "", o)
+}
+
+// ReattachVolumeOn chooses the machine of a volume that has copies.
+func (c *Client) ReattachVolumeOn(ctx context.Context, id, job, host string, o WriteOptions) (*api.Changed, error) {
+	query := url.Values{"confirm": {job}}
+	setParam(query, "host", host)
+	r := request{method: http.MethodPost, path: volumePath(id) + "/reattach", query: query}
+	return writeAs[api.Changed](ctx, c, r, o)
+}
+
+// AcceptVolume lets the job's spec start on the volumes of an instance, although an unknown deploy has opened them.
+func (c *Client) AcceptVolume(ctx context.Context, id, job string, o WriteOptions) (*api.Changed, error) {
+	return c.changeVolume(ctx, http.MethodPost, volumePath(id)+"/accept", job, o)
 }
 
 // RemoveVolume has a volume destroyed with its data, once a task has verified its disk. job must be the volume's, as a

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log"
 	"os"
 	"slices"
 	"strings"
@@ -130,6 +131,23 @@ func (v *Volume) writeLine(name, line string) error {
 		return err
 	}
 	return errors.Join(v.root.Rename(temporaryFile, name), v.syncDir())
+}
+
+// updateLine is writeLine for a file that is optional. A full disk must not keep a task from making room.
+func (v *Volume) updateLine(name, line string) error {
+	if old, _ := v.readLine(name); old == line {
+		return nil
+	}
+	if v.writeLine(name, line) == nil {
+		return nil
+	}
+	_ = v.root.RemoveAll(name) // frees a block; the next write reports any problem
+	err := v.writeLine(name, line)
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		log.Printf("volume %s has no room for %s: %v", v.Name, name, err)
+		return nil
+	}
+	return err
 }
 
 func (v *Volume) syncDir() error {

@@ -21,6 +21,9 @@ const (
 	markerFile = "perigee-volume"
 	lockFile   = "perigee-lock"
 	ownerFile  = "perigee-owner"
+
+	openedFile    = "perigee-opened"
+	processesFile = "perigee-processes"
 )
 
 var (
@@ -30,7 +33,7 @@ var (
 	ErrNotProvided = errors.New("is not in the sandbox")
 )
 
-// Volume is an open persistent volume. Call TryLock until it succeeds, and then Prepare.
+// Volume is an open persistent volume. Call TryLock until it succeeds, wait for EarlierProcesses, and then call Prepare.
 type Volume struct {
 	api.AttachedVolume
 	// KeepsOwners means that Prepare leaves the files of earlier tasks to their owners.

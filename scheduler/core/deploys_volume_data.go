@@ -37,7 +37,7 @@ func (s *state) forbidsDowngrade(from, to *class) bool {
 
 // differsInData reports whether a class, which is nil if it is no longer kept, may write other data than another.
 func differsInData(cl, other *class) bool {
-	return cl == nil || cl.isStateful() && !equalExcept(*cl.unit.Full, *other.unit.Full, (*api.Spec).ClearInPlace)
+	return cl == nil || cl.isStateful() && cl.dataDigest() != other.dataDigest()
 }
 
 // slotsWithVolumes yields the instance of each volume of a job, even if it is scaled away.

@@ -94,6 +94,7 @@ type class struct {
 	binder       *binder          // see class.bind
 	graph        *flow.Graph      // of a workflow; see class.tasksGraph
 	volumes      []api.Volume     // the persistent ones
+	digestOfData string           // see class.dataDigest
 	isAway       func(*task) bool // state.isAway; only set if it has volumes
 	rollsSecrets bool             // new versions of its secrets are deployed
 

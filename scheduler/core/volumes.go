@@ -55,6 +55,7 @@ func (vs *volumes) reconcile(set *volumeSet) {
 	for _, v := range set.all {
 		vs.updateOrphaned(v, j)
 		vs.requestRestoreCheck(v)
+		vs.updateRivals(v)
 		if !v.isSettled() {
 			set.unsettled = append(set.unsettled, v)
 			continue
@@ -90,6 +91,8 @@ func (vs *volumes) endStrandedTask(v *volume) {
 		vs.tasks.end(t, taskLost, "its agent has returned with a new ID"+t.markUnreported(), "")
 	case !v.rec.IsAttached() && t.rec.State == taskUnreachable:
 		vs.tasks.end(t, taskLost, "its volume was abandoned; it will be killed if it returns"+t.markUnreported(), "")
+	case v.rec.Abandoned && !t.stopping() && !t.job.isOneOff(): // a restore has kept that, but not the stop
+		vs.tasks.stopWithoutBlame(t, "its volume "+v.rec.Name+" was abandoned")
 	}
 }
 

@@ -17,17 +17,14 @@ const operationTimeout = 5_000
 
 // volumeCensus is the last list of agents, indexed for volumes.
 type volumeCensus struct {
-	number      uint64 // counts this leader's lists
-	session     uint32 // the subscription in which it came
-	requestedAt int64  // Unix ms
-	byID        map[string]sighting
-	byJob       map[string][]string // IDs
-	cloned      map[string]bool     // the IDs that several machines have
-	agents      map[string]bool     // those that are connected, and whether the master shows their resources
-	addresses   map[address]string  // their IDs
+	number      uint64                // counts this leader's lists
+	session     uint32                // the subscription in which it came
+	requestedAt int64                 // Unix ms
+	byID        map[string][]sighting // several if a machine was cloned
+	byJob       map[string][]string   // IDs
+	agents      map[string]bool       // those that are connected, and whether the master shows their resources
+	addresses   map[address]string    // their IDs
 }
-
-type address struct{ host, url string }
 
 // sighting is a reservation on a connected agent.
 type sighting struct {
@@ -39,8 +36,8 @@ type sighting struct {
 // handleAgentList indexes a list. Each set of volumes is compared with it in its turn.
 func (vs *volumes) handleAgentList(list Agents) {
 	c := volumeCensus{number: vs.census.number + 1, session: vs.mesos.number, requestedAt: vs.listing.startedAt,
-		byID: map[string]sighting{}, byJob: map[string][]string{}, agents: map[string]bool{},
-		addresses: map[address]string{}, cloned: map[string]bool{}}
+		byID: map[string][]sighting{}, byJob: map[string][]string{}, agents: map[string]bool{},
+		addresses: map[address]string{}}
 	for i := range list.Agents {
 		if a := &list.Agents[i]; a.Storage != nil && vs.isConnected(a.ID) {
 			vs.addSightings(&c, a)
@@ -62,39 +59,18 @@ func (vs *volumes) handleAgentList(list Agents) {
 	}
 }
 
-// addSightings adds the reservations of an agent. If two agents have a volume, as after cloning a machine, the one in
-// its record counts.
+// addSightings adds the reservations of an agent.
 func (vs *volumes) addSightings(c *volumeCensus, a *placement.Agent) {
 	for _, r := range a.Storage.Reserved {
 		if r.Label.Cluster != vs.clusterLabel() {
 			continue
 		}
-		id, seen := r.Label.ID, sighting{r, a.ID, address{a.Host, a.URL}}
-		v := vs.storage.byID[id]
-		if v != nil && v.isCopiedAt(seen) {
-			continue
+		id := r.Label.ID
+		if c.byID[id] == nil {
+			c.byJob[r.Label.Job] = append(c.byJob[r.Label.Job], id)
 		}
-		first, isSeen := c.byID[id]
-		if !isSeen {
-			c.byID[id], c.byJob[r.Label.Job] = seen, append(c.byJob[r.Label.Job], id)
-			continue
-		}
-		c.cloned[id] = c.cloned[id] || first.address != seen.address
-		if v != nil && v.isAt(seen) && first.agent != v.rec.Agent {
-			c.byID[id] = seen
-		}
+		c.byID[id] = append(c.byID[id], sighting{r, a.ID, address{a.Host, a.URL}})
 	}
-}
-
-// isAt reports whether a sighting is on the volume's own machine, whose agent may have a new ID or address.
-func (v *volume) isAt(seen sighting) bool {
-	return seen.agent == v.rec.Agent || seen.address == address{v.rec.Host, v.rec.AgentUrl}
-}
-
-// isCopiedAt reports whether a sighting is on a clone of the volume's machine. That has outdated data, so it must not
-// stand in for the original.
-func (v *volume) isCopiedAt(seen sighting) bool {
-	return v.rec.Cloned && !v.rec.IsLeaving() && !v.isAt(seen)
 }
 
 // hasCensus reports whether the current master has listed its agents.
@@ -113,7 +89,9 @@ func (vs *volumes) compare(set *volumeSet) {
 	}
 	for _, id := range slices.Sorted(slices.Values(vs.census.byJob[set.key])) {
 		if vs.storage.byID[id] == nil {
-			vs.adopt(vs.census.byID[id])
+			vs.adopt(vs.census.byID[id][0])
+			_, isSeen, others := vs.locate(vs.storage.byID[id])
+			vs.updateCopies(vs.storage.byID[id], isSeen, others)
 		}
 	}
 	if j := vs.jobByKey[set.key]; j != nil && j.rec.Wait != nil {
@@ -123,12 +101,13 @@ func (vs *volumes) compare(set *volumeSet) {
 
 func (vs *volumes) compareVolume(v *volume) {
 	c := &vs.census
-	if c.cloned[v.rec.Id] && !v.rec.Cloned {
-		vs.editVolume(v).Cloned = true
-	}
-	seen, isSeen := c.byID[v.rec.Id]
+	seen, isSeen, others := vs.locate(v)
+	vs.updateCopies(v, isSeen, others)
 	isShown, isConnected := c.agents[v.rec.Agent]
-	isReplaced := !isConnected && c.addresses[address{v.rec.Host, v.rec.AgentUrl}] != ""
+	if slices.ContainsFunc(others, func(other sighting) bool { return other.agent == v.rec.Agent }) {
+		isShown, isConnected = false, false // a clone may have the ID of its agent
+	}
+	isReplaced := !isConnected && c.addresses[v.address()] != ""
 	switch {
 	case v.sentAt != 0 && seen.Reservation != v.reserved && vs.mayPredateOperations(v):
 		return
@@ -173,7 +152,7 @@ func (vs *volumes) mayPredateOperations(v *volume) bool {
 
 // follow records the agent that has a volume now.
 func (vs *volumes) follow(v *volume, seen sighting) {
-	if v.rec.Agent == seen.agent && seen.address == (address{v.rec.Host, v.rec.AgentUrl}) {
+	if v.rec.Agent == seen.agent && seen.address == v.address() {
 		return
 	}
 	rec := vs.editVolume(v)
@@ -260,7 +239,7 @@ func (vs *volumes) markAbsent(v *volume, isReplaced bool) {
 }
 
 // adopt creates the record of a reservation that has none, as after a restore from an older backup. If the instance has
-// other volumes in its place, the newer ones win, unless a task has run on the others since the restore.
+// other volumes in its place, the newer ones are attached, unless the others are settled; see updateRivals.
 func (vs *volumes) adopt(seen sighting) {
 	l := seen.Label
 	rec := &record.Volume{Id: l.ID, Job: l.Job, Instance: l.Instance, Name: l.Name, CreatedAt: l.CreatedAt,
@@ -286,8 +265,9 @@ func (vs *volumes) adopt(seen sighting) {
 	}
 	if i := slices.IndexFunc(rivals, func(other *volume) bool {
 		isNewer := cmp.Or(cmp.Compare(other.rec.CreatedAt, l.CreatedAt), cmp.Compare(other.rec.Id, l.ID)) > 0
-		return isNewer && other.mayExist() && vs.mayHaveData(other) ||
+		isSettled := other.rec.ChosenIn == vs.cluster.Incarnation ||
 			IncarnationOf(other.rec.Task) == vs.cluster.Incarnation
+		return isSettled || isNewer && other.mayExist() && vs.mayHaveData(other)
 	}); i >= 0 {
 		vs.abandon(v, "its instance has volume "+rivals[i].rec.Id+" instead")
 		return

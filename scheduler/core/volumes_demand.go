@@ -117,7 +117,8 @@ func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.
 	for _, spec := range cl.volumes {
 		switch v := set.named(instance, spec.Name); {
 		case v != nil:
-			d.Wait, d.Missing = cmp.Or(d.Wait, v.obstacle(spec, anchor)), d.Missing.Plus(v.missingFor(v.goalFor(cl)))
+			d.Wait = cmp.Or(d.Wait, v.obstacle(spec, anchor), vs.decisionWait(v, cl))
+			d.Missing = d.Missing.Plus(v.missingFor(v.goalFor(cl)))
 			d.IsMet = d.IsMet && v.isKnown && v.sentAt == 0 && v.rec.State == volumeReady
 		case spec.Disk != api.DiskMount:
 			d.Missing.Disk += placement.SizeOf(spec)
@@ -149,6 +150,8 @@ func (vs *volumes) agentObstacle(v *volume) string {
 	switch isConnected := vs.isConnected(v.rec.Agent); {
 	case v.rec.State == volumeLost, !isConnected && v.rec.UnreachableAt != 0:
 		return v.describe(v.rec.Trouble())
+	case isConnected && vs.hasChangedAddress(v):
+		return v.describe(cmp.Or(v.rec.Trouble(), "is on "+v.rec.Host+", whose agent has another address now"))
 	case !isConnected:
 		return v.describe("is on " + v.rec.Host + ", which is disconnected from the Mesos master")
 	case vs.placer.IsDeactivated(v.rec.Agent):

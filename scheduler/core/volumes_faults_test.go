@@ -82,6 +82,8 @@ func TestVolumes_ARestoreFindsTheNewerOneAfterAClockWasAhead(t *testing.T) {
 	c.restore("rest")
 	c.run(310)
 	c.must(ResumeJob{Job: database})
+	require.Contains(t, c.pendingReason(), "may have used volume "+c.volumes()[0].Id+" instead")
+	c.must(ReattachVolume{ID: c.volumes()[1].Id})
 	c.requireVolumes("0 data orphaned 10GiB", firstInUse)
 }
 

@@ -124,12 +124,16 @@ func (s *state) attachVolumes(t *task) (all []api.AttachedVolume) {
 			offered, _ := s.placer.Offered(rec.Agent, rec.Id)
 			s.markPresent(v, offered.Size)
 			s.editVolume(v).Task = t.rec.Id
+			if len(s.cluster.Restores) > 0 && !t.job.isOneOff() {
+				s.editVolume(v).ChosenIn = s.cluster.Incarnation
+			}
 			a := api.AttachedVolume{
 				ID: rec.Id, Name: rec.Name, Mount: rec.Mount, Used: rec.Used, Size: placement.BytesOf(offered.Size),
 			}
 			if rec.Id == t.job.rec.Volume {
 				a.OneOff = t.job.oneOff()
 			}
+			s.announceOpening(t, v, &a)
 			all = append(all, a)
 		}
 	}

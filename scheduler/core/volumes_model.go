@@ -93,7 +93,8 @@ type storage struct {
 	byJob  map[string]*volumeSet
 	dirty  []*volumeSet // to reconcile
 	mounts map[hostMount]int
-	demand bool // some volume or task waits for an offer
+	inUse  map[string]bool // see noteInUse
+	demand bool            // some volume or task waits for an offer
 
 	operations map[string][]VolumeOperation // for the next ACCEPT, by agent
 	unverified []*volume                    // to verify before they are destroyed
@@ -105,7 +106,7 @@ type hostMount struct{ host, root string }
 
 func newStorage() storage {
 	return storage{byID: map[string]*volume{}, byJob: map[string]*volumeSet{}, mounts: map[hostMount]int{},
-		operations: map[string][]VolumeOperation{}, oneOffs: map[string]*job{}}
+		operations: map[string][]VolumeOperation{}, oneOffs: map[string]*job{}, inUse: map[string]bool{}}
 }
 
 func (st *storage) isMountTaken(host, root string) bool { return st.mounts[hostMount{host, root}] > 0 }

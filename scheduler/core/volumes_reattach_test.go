@@ -117,7 +117,7 @@ func TestReattachVolume_NoLongerSaysAbandoned(t *testing.T) {
 	c.must(ScaleJob{Job: database})
 	id := c.volumes()[0].Id
 	c.must(AbandonVolume{ID: id})
-	_, err := c.core.volumes.reattach(id) // without the reconciliation, which a new leader has to put off
+	_, err := c.core.volumes.reattach(id, "") // without the reconciliation, which a new leader has to put off
 	require.Nil(t, err)
 	require.Contains(t, c.core.storage.byID[id].rec.Orphaned, "was reattached")
 }

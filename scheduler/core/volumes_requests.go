@@ -21,13 +21,16 @@ func (op AbandonVolume) apply(rq *requests) (Result, *Error) {
 	return rq.volumes.abandonInstance(op, rq.actor)
 }
 
-// ReattachVolume undoes AbandonVolume. The volumes that the instance has got in their place are abandoned.
-type ReattachVolume struct{ ID string }
+// ReattachVolume undoes AbandonVolume. The volumes that the instance has got in their place are abandoned. It
+// also ends the wait for a choice, with Host if that is among several machines.
+type ReattachVolume struct{ ID, Host string }
 
 func (ReattachVolume) cost() int                       { return 1 }
 func (op ReattachVolume) subject(rq *requests) subject { return rq.volumeSubject(op.ID) }
 
-func (op ReattachVolume) apply(rq *requests) (Result, *Error) { return rq.volumes.reattach(op.ID) }
+func (op ReattachVolume) apply(rq *requests) (Result, *Error) {
+	return rq.volumes.reattach(op.ID, op.Host)
+}
 
 // RemoveVolume destroys a volume with its data. Forget only deletes the record of one whose agent is unreachable.
 type RemoveVolume struct {
@@ -78,12 +81,19 @@ func (vs *volumes) skipBackoff(v *volume, reason string) {
 	}
 }
 
-func (vs *volumes) reattach(id string) (Result, *Error) {
+func (vs *volumes) reattach(id, host string) (Result, *Error) {
 	v := vs.storage.byID[id]
 	if v == nil {
 		return Result{}, noSuchVolume(id)
 	}
-	if v.rec.IsAttached() {
+	switch {
+	case len(v.rec.Copies) > 0 && !v.rec.IsLeaving():
+		return vs.chooseMachine(v, host)
+	case host != "" && host != v.rec.Host && host != v.address().ip():
+		return Result{}, conflict("volume %s is on %s, and has no copy on %s to choose", id, v.rec.Host, host)
+	case v.rec.IsAttached() && len(v.rec.Rivals) > 0:
+		return vs.choose(v), nil
+	case v.rec.IsAttached():
 		return Result{Job: v.rec.Job}, nil
 	}
 	j, instance := vs.jobByKey[v.rec.Job], v.rec.Instance
@@ -104,7 +114,7 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 		}
 	}
 	for _, each := range all {
-		vs.editVolume(each).ReattachedIn = vs.cluster.Incarnation
+		vs.editVolume(each).ChosenIn = vs.cluster.Incarnation
 	}
 	vs.giveBack(v, all)
 	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
@@ -311,6 +321,12 @@ func (s *state) volumeFields(id string) []auditField {
 	rec, state := v.rec, string(v.rec.Status())
 	if rec.Abandoned && !rec.IsLeaving() {
 		state = "abandoned"
+	}
+	if rec.AwaitsChoice() {
+		state += ", awaits a choice"
+	}
+	if unknown := rec.Openings.GetUnknown(); unknown != nil {
+		state += fmt.Sprintf(", opened by the unknown deploy %d", unknown.Deploy)
 	}
 	// One field, since the log has only those that change, and must outlast the record.
 	return []auditField{{"volume", fmt.Sprintf("%s of instance %d, %s on %s: %s",

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -47,6 +48,9 @@ func (o *oneOffs) checkVolumes(list Tasks) {
 	o.volumes.repeatReattachments(list)
 	lastOn := map[string]ListedTask{} // by volume
 	for _, t := range list.Tasks {
+		if t.Volume != "" && t.State == MesosRunning && !isCommand(t) {
+			o.noteInUse(t.Volume)
+		}
 		if t.Volume != "" && isLaterID(t.ID, lastOn[t.Volume].ID) {
 			lastOn[t.Volume] = t
 		}
@@ -68,6 +72,9 @@ func (o *oneOffs) checkVolumes(list Tasks) {
 		}
 	}
 }
+
+// isCommand reports whether a listed task is a one-off task, on a volume that may have no record yet.
+func isCommand(t ListedTask) bool { return strings.HasPrefix(t.Name, OneOffPrefix(path.Dir(t.Name))) }
 
 // isUnknownCommand reports whether t is a one-off task that followed all other tasks of a volume's instance. A task is
 // listed with only one of its volumes.
@@ -113,7 +120,7 @@ func (vs *volumes) repeatReattachments(list Tasks) {
 // and the list has their tasks.
 func (vs *volumes) isReplaceableAfterRestore(v *volume, list Tasks) bool {
 	rival := v.set.named(v.rec.Instance, v.rec.Name)
-	if rival == nil || !vs.needsRestoreCheck(rival) || rival.rec.ReattachedIn == vs.cluster.Incarnation {
+	if rival == nil || !vs.needsRestoreCheck(rival) || rival.rec.ChosenIn == vs.cluster.Incarnation {
 		return false
 	}
 	_, isCovered := list.Agents[rival.rec.Agent]

@@ -26,6 +26,10 @@ func (s *state) recordVolumeUse(t *task, u *Update) {
 		}
 		s.recordImage(v, t.class)
 		s.recordSpace(v, u)
+		s.recordOpening(t, v, u)
+		if u.State == MesosRunning && !t.job.isOneOff() {
+			s.noteInUse(v.rec.Id)
+		}
 		switch {
 		case t.job.oneOff() == api.OneOffVerify:
 			if u.State == MesosFinished || v.rec.Mount == "" && v.isLostIn(u) { // or there is nothing to erase

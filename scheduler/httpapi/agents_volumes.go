@@ -75,8 +75,17 @@ func (s volumeHandlers) abandonVolume(ctx context.Context, in *VolumeChange) (*o
 	return s.executeConfirmed(ctx, in, core.AbandonVolume{ID: in.Volume})
 }
 
-func (s volumeHandlers) reattachVolume(ctx context.Context, in *VolumeChange) (*opResponse[api.Changed], error) {
-	return s.executeConfirmed(ctx, in, core.ReattachVolume{ID: in.Volume})
+type reattachVolumeInput struct {
+	VolumeChange
+	Host string `query:"host" maxLength:"255" doc:"Host name of the machine to use, if the volume has copies"`
+}
+
+func (s volumeHandlers) reattachVolume(ctx context.Context, in *reattachVolumeInput) (*opResponse[api.Changed], error) {
+	return s.executeConfirmed(ctx, &in.VolumeChange, core.ReattachVolume{ID: in.Volume, Host: in.Host})
+}
+
+func (s volumeHandlers) acceptVolume(ctx context.Context, in *VolumeChange) (*opResponse[api.Changed], error) {
+	return s.executeConfirmed(ctx, in, core.AcceptVolume{ID: in.Volume})
 }
 
 type removeVolumeInput struct {
@@ -117,6 +126,7 @@ func volumeOf(v *engine.View, r *record.Volume) api.PersistentVolume {
 		Size: placement.BytesOf(r.Size), Disk: api.DiskRoot, Mount: r.Mount, Agent: r.Agent, Host: r.Host,
 		Reserved: resources(placement.ReservedWith(r)), Orphaned: r.Orphaned, Abandoned: r.Abandoned,
 		Problem: r.Trouble(), CreatedAt: millis(r.CreatedAt), Usage: r.Usage(time.Now()),
+		Copies: r.CopyHosts(), Rivals: r.Rivals, UnknownDeploy: int(r.Openings.GetUnknown().GetDeploy()),
 	}
 	if r.Mount != "" {
 		out.Disk = api.DiskMount

@@ -351,7 +351,11 @@ func (r routes) volumes() {
 		summary: "Give up the volumes of an instance, so that it starts with empty ones",
 		perm:    operator(ofVolume)}, s.abandonVolume)
 	handle(r, operation{id: "reattach-volume", route: "POST " + volumePath + "/reattach",
-		summary: "Give an abandoned volume back to its instance", perm: operator(ofVolume)}, s.reattachVolume)
+		summary: "Give an abandoned volume back to its instance, or choose among candidates",
+		perm:    operator(ofVolume)}, s.reattachVolume)
+	handle(r, operation{id: "accept-volume", route: "POST " + volumePath + "/accept",
+		summary: "Let the job's spec start on a volume that an unknown deploy has opened",
+		perm:    operator(ofVolume)}, s.acceptVolume)
 	handle(r, operation{id: "remove-volume", route: "DELETE " + volumePath,
 		summary: "Destroy a persistent volume with its data", perm: operator(ofVolume)}, s.removeVolume)
 	handle(r, operation{id: "forget-volume", route: "POST " + volumePath + "/forget",

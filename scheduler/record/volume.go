@@ -63,6 +63,8 @@ func (v *Volume) Trouble() string {
 			"remove it again, or run `perigee volume reattach " + v.Id + "`"
 	case v.RemoveFailure != "":
 		return "was not removed: " + v.RemoveFailure + "; repair that and remove it again, or use --force"
+	case v.AwaitsChoice():
+		return v.describeChoice()
 	case v.State == VolumeState_VOLUME_STATE_LOST:
 		return "is lost: the agent on " + v.Host + " no longer has it" + advice
 	case v.UnreachableAt != 0 && v.IsAttached() && v.Orphaned == "":
@@ -71,6 +73,8 @@ func (v *Volume) Trouble() string {
 		return "is on " + v.Host + ", which is unreachable" + advice
 	case v.Wiped && !v.IsLeaving():
 		return "is lost: its disk on " + v.Host + " was wiped or replaced, or is not mounted" + advice
+	case v.Openings.GetUnknown() != nil && !v.IsLeaving():
+		return v.Openings.Unknown.API().Refusal(v.Id)
 	}
 	return v.Problem
 }

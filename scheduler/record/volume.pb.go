@@ -110,18 +110,21 @@ type Volume struct {
 	Gpus    int64 `protobuf:"varint,22,opt,name=gpus,proto3" json:"gpus,omitempty"`
 	Adopted bool  `protobuf:"varint,23,opt,name=adopted,proto3" json:"adopted,omitempty"` // found on its agent without a record, so it may have data
 	// The oldest volume that an instance needs has these, for placement.
-	Ports         []uint32          `protobuf:"varint,24,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                                                             // the fixed ones that the instance holds
-	Attributes    map[string]string `protobuf:"bytes,25,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its agent
-	Evicted       bool              `protobuf:"varint,26,opt,name=evicted,proto3" json:"evicted,omitempty"`                                                                                // a drain has stopped its instance, which has not served since
-	DrainList     string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
-	Cloned        bool              `protobuf:"varint,28,opt,name=cloned,proto3" json:"cloned,omitempty"`                                                                                  // two machines have had it at once, so it stays at its address
-	AbandonedAt   int64             `protobuf:"varint,50,opt,name=abandoned_at,proto3" json:"abandoned_at,omitempty"`                                                                      // the same for volumes that were abandoned together
-	ReattachedIn  string            `protobuf:"bytes,61,opt,name=reattached_in,proto3" json:"reattached_in,omitempty"`                                                                     // the incarnation in which a user last reattached it
-	Forced        bool              `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                                                                                  // it is removed without verification
-	ExecFailure   string            `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`                                                                       // why its last task for `volume exec` ended early
-	PausesJob     bool              `protobuf:"varint,60,opt,name=pauses_job,proto3" json:"pauses_job,omitempty"`                                                                          // that task was interrupted while the job was quarantined, and so could not be paused yet
-	HalfDone      bool              `protobuf:"varint,62,opt,name=half_done,proto3" json:"half_done,omitempty"`                                                                            // such a task was interrupted while it was orphaned, and none has completed since
-	RemoveFailure string            `protobuf:"bytes,53,opt,name=remove_failure,proto3" json:"remove_failure,omitempty"`                                                                   // why its last removal was called off
+	Ports      []uint32          `protobuf:"varint,24,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                                                             // the fixed ones that the instance holds
+	Attributes map[string]string `protobuf:"bytes,25,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its agent
+	Evicted    bool              `protobuf:"varint,26,opt,name=evicted,proto3" json:"evicted,omitempty"`                                                                                // a drain has stopped its instance, which has not served since
+	DrainList  string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
+	Openings   *VolumeOpenings   `protobuf:"bytes,29,opt,name=openings,proto3" json:"openings,omitempty"`                                                                               // unset until a task is launched with it
+	// Its instance waits for a user's choice while it has one of these.
+	Copies        []*VolumeCopy `protobuf:"bytes,30,rep,name=copies,proto3" json:"copies,omitempty"`                 // other machines that have it, while its own is missing or unknown
+	Rivals        []string      `protobuf:"bytes,31,rep,name=rivals,proto3" json:"rivals,omitempty"`                 // IDs of abandoned volumes that may have taken its place since a restored backup
+	AbandonedAt   int64         `protobuf:"varint,50,opt,name=abandoned_at,proto3" json:"abandoned_at,omitempty"`    // the same for volumes that were abandoned together
+	ChosenIn      string        `protobuf:"bytes,61,opt,name=chosen_in,proto3" json:"chosen_in,omitempty"`           // the last incarnation in which it was settled that its instance uses it
+	Forced        bool          `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                // it is removed without verification
+	ExecFailure   string        `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`     // why its last task for `volume exec` ended early
+	PausesJob     bool          `protobuf:"varint,60,opt,name=pauses_job,proto3" json:"pauses_job,omitempty"`        // that task was interrupted while the job was quarantined, and so could not be paused yet
+	HalfDone      bool          `protobuf:"varint,62,opt,name=half_done,proto3" json:"half_done,omitempty"`          // such a task was interrupted while it was orphaned, and none has completed since
+	RemoveFailure string        `protobuf:"bytes,53,opt,name=remove_failure,proto3" json:"remove_failure,omitempty"` // why its last removal was called off
 	// Of the last task that ran on it, for one-off tasks after the job is gone.
 	Image       string `protobuf:"bytes,54,opt,name=image,proto3" json:"image,omitempty"`
 	ImageConfig []byte `protobuf:"bytes,55,opt,name=image_config,proto3" json:"image_config,omitempty"` // JSON of api.ImageConfig, with only what starts its container
@@ -353,11 +356,25 @@ func (x *Volume) GetDrainList() string {
 	return ""
 }
 
-func (x *Volume) GetCloned() bool {
+func (x *Volume) GetOpenings() *VolumeOpenings {
 	if x != nil {
-		return x.Cloned
+		return x.Openings
 	}
-	return false
+	return nil
+}
+
+func (x *Volume) GetCopies() []*VolumeCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *Volume) GetRivals() []string {
+	if x != nil {
+		return x.Rivals
+	}
+	return nil
 }
 
 func (x *Volume) GetAbandonedAt() int64 {
@@ -367,9 +384,9 @@ func (x *Volume) GetAbandonedAt() int64 {
 	return 0
 }
 
-func (x *Volume) GetReattachedIn() string {
+func (x *Volume) GetChosenIn() string {
 	if x != nil {
-		return x.ReattachedIn
+		return x.ChosenIn
 	}
 	return ""
 }
@@ -451,11 +468,187 @@ func (x *Volume) GetFreeBytes() int64 {
 	return 0
 }
 
+// VolumeCopy is an agent that has a volume's reservation: a clone of its machine, or that machine at a new address.
+type VolumeCopy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Agent         string                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	AgentUrl      string                 `protobuf:"bytes,3,opt,name=agent_url,proto3" json:"agent_url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeCopy) Reset() {
+	*x = VolumeCopy{}
+	mi := &file_scheduler_record_volume_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeCopy) ProtoMessage() {}
+
+func (x *VolumeCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_volume_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeCopy.ProtoReflect.Descriptor instead.
+func (*VolumeCopy) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_volume_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *VolumeCopy) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *VolumeCopy) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *VolumeCopy) GetAgentUrl() string {
+	if x != nil {
+		return x.AgentUrl
+	}
+	return ""
+}
+
+// VolumeOpenings is what the scheduler knows of the specs that have opened a volume; see api.KnownOpenings.
+type VolumeOpenings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Started       string                 `protobuf:"bytes,1,opt,name=started,proto3" json:"started,omitempty"`   // digest of the last spec that is known to have started a process on it
+	Launched      []*VolumeOpening       `protobuf:"bytes,2,rep,name=launched,proto3" json:"launched,omitempty"` // the last few that may have opened it, oldest first
+	Unknown       *VolumeOpening         `protobuf:"bytes,3,opt,name=unknown,proto3" json:"unknown,omitempty"`   // the one that an executor has found instead, and refused to follow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeOpenings) Reset() {
+	*x = VolumeOpenings{}
+	mi := &file_scheduler_record_volume_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeOpenings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeOpenings) ProtoMessage() {}
+
+func (x *VolumeOpenings) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_volume_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeOpenings.ProtoReflect.Descriptor instead.
+func (*VolumeOpenings) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_volume_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VolumeOpenings) GetStarted() string {
+	if x != nil {
+		return x.Started
+	}
+	return ""
+}
+
+func (x *VolumeOpenings) GetLaunched() []*VolumeOpening {
+	if x != nil {
+		return x.Launched
+	}
+	return nil
+}
+
+func (x *VolumeOpenings) GetUnknown() *VolumeOpening {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
+}
+
+// VolumeOpening is an api.VolumeOpening.
+type VolumeOpening struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Deploy        uint32                 `protobuf:"varint,2,opt,name=deploy,proto3" json:"deploy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeOpening) Reset() {
+	*x = VolumeOpening{}
+	mi := &file_scheduler_record_volume_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeOpening) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeOpening) ProtoMessage() {}
+
+func (x *VolumeOpening) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_volume_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeOpening.ProtoReflect.Descriptor instead.
+func (*VolumeOpening) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_volume_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *VolumeOpening) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *VolumeOpening) GetDeploy() uint32 {
+	if x != nil {
+		return x.Deploy
+	}
+	return 0
+}
+
 var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xd8\t\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xcc\n" +
+	"\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -490,10 +683,12 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\aevicted\x18\x1a \x01(\bR\aevicted\x12\x1e\n" +
 	"\n" +
 	"drain_list\x18\x1b \x01(\tR\n" +
-	"drain_list\x12\x16\n" +
-	"\x06cloned\x18\x1c \x01(\bR\x06cloned\x12\"\n" +
-	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12$\n" +
-	"\rreattached_in\x18= \x01(\tR\rreattached_in\x12\x16\n" +
+	"drain_list\x12=\n" +
+	"\bopenings\x18\x1d \x01(\v2!.perigee.record.v1.VolumeOpeningsR\bopenings\x125\n" +
+	"\x06copies\x18\x1e \x03(\v2\x1d.perigee.record.v1.VolumeCopyR\x06copies\x12\x16\n" +
+	"\x06rivals\x18\x1f \x03(\tR\x06rivals\x12\"\n" +
+	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12\x1c\n" +
+	"\tchosen_in\x18= \x01(\tR\tchosen_in\x12\x16\n" +
 	"\x06forced\x183 \x01(\bR\x06forced\x12\"\n" +
 	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12\x1e\n" +
 	"\n" +
@@ -513,7 +708,19 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"free_bytes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xac\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x1c\x10\x1d\"T\n" +
+	"\n" +
+	"VolumeCopy\x12\x14\n" +
+	"\x05agent\x18\x01 \x01(\tR\x05agent\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
+	"\tagent_url\x18\x03 \x01(\tR\tagent_url\"\xa4\x01\n" +
+	"\x0eVolumeOpenings\x12\x18\n" +
+	"\astarted\x18\x01 \x01(\tR\astarted\x12<\n" +
+	"\blaunched\x18\x02 \x03(\v2 .perigee.record.v1.VolumeOpeningR\blaunched\x12:\n" +
+	"\aunknown\x18\x03 \x01(\v2 .perigee.record.v1.VolumeOpeningR\aunknown\"?\n" +
+	"\rVolumeOpening\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
+	"\x06deploy\x18\x02 \x01(\rR\x06deploy*\xac\x01\n" +
 	"\vVolumeState\x12\x1c\n" +
 	"\x18VOLUME_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15VOLUME_STATE_CREATING\x10\x01\x12\x16\n" +
@@ -535,20 +742,27 @@ func file_scheduler_record_volume_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_scheduler_record_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_scheduler_record_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_scheduler_record_volume_proto_goTypes = []any{
-	(VolumeState)(0), // 0: perigee.record.v1.VolumeState
-	(*Volume)(nil),   // 1: perigee.record.v1.Volume
-	nil,              // 2: perigee.record.v1.Volume.AttributesEntry
+	(VolumeState)(0),       // 0: perigee.record.v1.VolumeState
+	(*Volume)(nil),         // 1: perigee.record.v1.Volume
+	(*VolumeCopy)(nil),     // 2: perigee.record.v1.VolumeCopy
+	(*VolumeOpenings)(nil), // 3: perigee.record.v1.VolumeOpenings
+	(*VolumeOpening)(nil),  // 4: perigee.record.v1.VolumeOpening
+	nil,                    // 5: perigee.record.v1.Volume.AttributesEntry
 }
 var file_scheduler_record_volume_proto_depIdxs = []int32{
 	0, // 0: perigee.record.v1.Volume.state:type_name -> perigee.record.v1.VolumeState
-	2, // 1: perigee.record.v1.Volume.attributes:type_name -> perigee.record.v1.Volume.AttributesEntry
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 1: perigee.record.v1.Volume.attributes:type_name -> perigee.record.v1.Volume.AttributesEntry
+	3, // 2: perigee.record.v1.Volume.openings:type_name -> perigee.record.v1.VolumeOpenings
+	2, // 3: perigee.record.v1.Volume.copies:type_name -> perigee.record.v1.VolumeCopy
+	4, // 4: perigee.record.v1.VolumeOpenings.launched:type_name -> perigee.record.v1.VolumeOpening
+	4, // 5: perigee.record.v1.VolumeOpenings.unknown:type_name -> perigee.record.v1.VolumeOpening
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_volume_proto_init() }
@@ -562,7 +776,7 @@ func file_scheduler_record_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_volume_proto_rawDesc), len(file_scheduler_record_volume_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -71,8 +71,11 @@ func (u *users) actOnVolume() {
 	}
 	v := all[u.w.rng.IntN(len(all))]
 	switch w, vc := u.w, &u.w.checks.volumes; {
+	case v.AwaitsChoice():
+		u.submit(core.ReattachVolume{ID: v.Id})
 	case w.chance(4):
 		u.submit(execOn(v))
+		u.submit(core.AcceptVolume{ID: v.Id})
 	case v.Abandoned && w.chance(2):
 		vc.reattachRequested[slot{v.Job, v.Instance}] = true
 		u.submit(core.ReattachVolume{ID: v.Id})

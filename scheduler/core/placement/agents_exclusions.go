@@ -117,6 +117,14 @@ func (p *Placer) HostOf(agent string) string {
 	return ""
 }
 
+// URLOf returns the URL of an agent's API, or "".
+func (p *Placer) URLOf(agent string) string {
+	if a := p.agents[agent]; a != nil {
+		return a.url
+	}
+	return ""
+}
+
 // SetLastResort makes a machine the last choice for new tasks, because it is about to be drained.
 func (p *Placer) SetLastResort(host string, lastResort bool) {
 	if p.lastResort[host] == lastResort {

@@ -33,6 +33,16 @@ func diagnoseVolume(r *record.Volume) api.Diagnosis {
 	case r.RemoveFailure != "":
 		d.Cause = diagnose.Detailed("The "+volume+" was not removed", r.RemoveFailure)
 		d.Consequence, d.NextStep = "Its data is still on the agent.", "Repair that, and remove the volume again."
+	case len(r.Copies) > 0:
+		d.Cause = "Another machine than `" + r.Host + "` has " + volume + ", and may be an outdated clone."
+		d.Consequence = "The instance waits, so that it does not serve outdated data."
+		d.NextStep = "Wait for the original, or choose the machine that has the current data."
+		d.Command = "perigee volume reattach " + r.Id + " --host HOST"
+	case len(r.Rivals) > 0:
+		d.Cause = "The restored backup does not say whether " + volume + " is still the current one."
+		d.Consequence = "The instance waits, so that it does not serve outdated data."
+		d.NextStep = "Reattach this volume, or `" + r.Rivals[0] + "` if that has the current data."
+		d.Command = "perigee volume reattach " + r.Id
 	case r.State == record.VolumeState_VOLUME_STATE_LOST:
 		d.Cause = "The agent on `" + r.Host + "` no longer has " + volume + "."
 	case r.UnreachableAt != 0:
@@ -41,6 +51,12 @@ func diagnoseVolume(r *record.Volume) api.Diagnosis {
 		d.NextStep = "Wait for the agent, or abandon the volume if the machine is gone for good."
 	case r.Wiped:
 		d.Cause = "The disk with " + volume + " on `" + r.Host + "` was wiped or replaced, or is not mounted."
+	case r.Openings.GetUnknown() != nil:
+		d.Cause = fmt.Sprintf("The %s was last opened by deploy %d, which the scheduler does not know of.",
+			volume, r.Openings.Unknown.Deploy)
+		d.Consequence = "The instance waits, since its version may be unable to read the data."
+		d.NextStep = "Deploy that spec again, or accept the data if the job's spec can read it."
+		d.Command = "perigee volume accept " + r.Id
 	default:
 		d.Cause = diagnose.Sentence("The " + volume + " " + r.Problem)
 		d.NextStep = "Ask an operator to check the volume's agent."
