@@ -59,7 +59,7 @@ func TestRestore_PausesAfterANewerCommand_AndKeepsANewerInstance(t *testing.T) {
 	restore := []string{"state", "restore", backup, "--config", os.DevNull, "--mesos-master", w.Cluster.Master,
 		"--replace", "--journal", "file://" + filepath.Join(e2e.Built.Dir, "journal-"+w.scheduler.Name)}
 	preview := w.CLI(append(restore, "--plan")...).Stderr
-	require.Contains(t, preview, db+" job.paused")
+	require.Contains(t, preview, "the pauses of jobs: "+db)
 	require.Contains(t, preview, "it serves until its replacement is ready")
 	w.Must(append(restore, "--offline", "--yes")...)
 	require.NoError(t, w.scheduler.Start(w.Ctx, strings.TrimPrefix(w.URL, "http://")))

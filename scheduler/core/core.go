@@ -266,6 +266,7 @@ func (c *Core) beginLeading(e Elected) {
 	c.resume()
 	c.quarantines.applyDeferred()
 	c.oneOffs.pauseReleasedOwners()
+	c.adaptToKeptPauses()
 }
 
 // reconcileDirty reconciles every job that was touched, and then the deploy groups and workflows, until

@@ -255,3 +255,15 @@ func (b *restoreWriter) cancelWorkflows(runs map[string]*record.Run, deploys map
 		b.put(key, next)
 	}
 }
+
+// adaptToKeptPauses ends the rollbacks and kept sets of the jobs that a restore has paused, as a request would have.
+func (c *Core) adaptToKeptPauses() {
+	if !c.cluster.Unsettled {
+		return
+	}
+	for _, key := range sortedKeys(c.jobByKey) {
+		if j := c.jobByKey[key]; j.rec.Paused && j.rollout != nil && !j.rollout.rec.IsBefore() {
+			c.rollouts.pauseRollout(j)
+		}
+	}
+}

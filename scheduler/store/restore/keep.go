@@ -23,6 +23,11 @@ var keepRules = []func(*keeper){
 	keepRemovedGrants,
 	keepRemovedSigningKeys,
 	keepStageUsers,
+	keepFinishedRuns,
+	keepPauses,
+	keepInterruptedCommands,
+	keepAttachments,
+	keepUpstreams,
 }
 
 // keeper adds facts of the replaced journal to the state of a backup. All of its states are migrated.
@@ -35,8 +40,9 @@ type keeper struct {
 	// later is replaced if that continues the backup, and otherwise nil. Only then does a missing record mean anything.
 	later *contents.State
 
-	notes []string // for Plan.Kept
-	err   error
+	notes   []string      // for Plan.Kept
+	setBack []*record.Run // of workflows, whose progress cannot be kept
+	err     error
 }
 
 // keep applies keepRules to a copy of a backup. replaced may be nil.

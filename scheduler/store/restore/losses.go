@@ -6,31 +6,31 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
 )
 
-// A restore undoes every write since the backup. This file warns where that does harm which nobody would notice.
+// This file warns of the harm that keepRules cannot prevent, mostly because the replaced journal is lost.
 
-// maxNamed limits the runs or jobs that a warning names. Credentials and volumes each need action, so all are named.
+// maxNamed limits the names in a warning or a note. Volumes each need action, so their warning has all.
 const maxNamed = 20
 
 func (r *restorer) warnOfLosses(k *keeper) {
+	isLost := k.later == nil
 	if k.LeavesVolumes {
 		r.warnOfLeftVolumes()
-	} else {
-		r.warnOfVolumes(k.later)
-		r.warnOfDowngrades(k.later)
+	} else if isLost {
+		r.warnOfVolumes()
 	}
-	r.warnOfRuns(k.later)
-	r.warnOfStoppedRuns()
-	r.warnOfForgottenTeardowns(k.later)
-	if k.later == nil {
+	if isLost {
+		r.warnOfRuns()
 		r.warnOfCredentials()
+	} else {
+		r.warnOfRepeatedTasks(k)
 	}
-	r.warnOfLoadBalancers()
+	r.warnOfStoppedRuns(k.state)
+	r.warnOfForgottenTeardowns(k)
 }
 
 func (r *restorer) warnOfLeftVolumes() {
@@ -44,7 +44,7 @@ func (r *restorer) warnOfLeftVolumes() {
 
 // warnOfVolumes names the instances for which nothing rules out an interrupted `volume exec`. If Mesos lists a task on
 // an instance's volumes, core decides by that.
-func (r *restorer) warnOfVolumes(later *contents.State) {
+func (r *restorer) warnOfVolumes() {
 	hasListedTask := map[string]bool{} // by volume
 	if r.view != nil {
 		for _, t := range r.view.List.Tasks {
@@ -53,15 +53,13 @@ func (r *restorer) warnOfVolumes(later *contents.State) {
 	}
 	var instances []string
 	isListed := map[string]bool{} // by instance, since a task is listed with only one of its volumes
-	for key, v := range recordsOf[*record.Volume](r.State, record.PrefixVolume) {
+	for _, v := range recordsOf[*record.Volume](r.State, record.PrefixVolume) {
 		if !v.IsAttached() || v.Orphaned != "" {
 			continue
 		}
 		instance := fmt.Sprintf("%s/%d on %s", v.Job, v.Instance, v.Host)
 		isListed[instance] = isListed[instance] || hasListedTask[v.Id]
-		if later == nil || !rulesOutCommand(later, key, v) {
-			instances = append(instances, instance)
-		}
+		instances = append(instances, instance)
 	}
 	instances = slices.DeleteFunc(instances, func(instance string) bool { return isListed[instance] })
 	if len(instances) == 0 {
@@ -73,41 +71,28 @@ func (r *restorer) warnOfVolumes(later *contents.State) {
 		"before you start the schedulers", strings.Join(slices.Compact(instances), ", "))
 }
 
-// rulesOutCommand reports whether the last task on a volume of the backup is still the same, or one of its own job.
-func rulesOutCommand(later *contents.State, key string, v *record.Volume) bool {
-	last := recordOf[*record.Volume](later, key).GetTask()
-	return last == v.Task || recordOf[*record.Task](later, record.TaskKey(last)).GetJob() == v.Job
-}
-
-func (r *restorer) warnOfRuns(later *contents.State) {
+func (r *restorer) warnOfRuns() {
 	isInMesos := map[string]bool{} // by task
 	if r.view != nil {
 		for _, t := range r.view.Tasks {
 			isInMesos[t.ID] = true
 		}
 	}
-	var runs []string
-	for key, run := range recordsOf[*record.Run](r.State, record.PrefixRun) {
-		if run.State.Terminal() || isInMesos[run.Task] {
-			continue
-		}
-		if later == nil || hasEnded(recordOf[*record.Run](later, key)) {
-			runs = append(runs, run.Job+"/"+run.Id)
-		}
+	runs := matchingRuns(r.State, func(run *record.Run, _ *record.Deploy) bool {
+		return !hasEnded(run) && !isInMesos[run.Task]
+	})
+	if len(runs) > 0 {
+		r.warn("these runs may run again if they have ended since the backup: %s. "+
+			"Check that they can be repeated before you start the schedulers", listRuns(runs))
 	}
-	if len(runs) == 0 {
-		return
-	}
-	problem := "these runs have ended since the backup, and may run again"
-	if later == nil {
-		problem = "these runs may run again if they have ended since the backup"
-	}
-	r.warn("%s: %s. Check that they can be repeated before you start the schedulers",
-		problem, english.List(runs, maxNamed))
 }
 
-// hasEnded accepts nil for a run that has left the state.
-func hasEnded(run *record.Run) bool { return run == nil || run.State.Terminal() }
+func (r *restorer) warnOfRepeatedTasks(k *keeper) {
+	if len(k.setBack) > 0 {
+		r.warn("these runs have moved to a deploy that the backup lacks, so their finished tasks run again: %s. "+
+			"Check that they can be repeated before you start the schedulers", listRuns(k.setBack))
+	}
+}
 
 func (r *restorer) warnOfCredentials() {
 	for _, prefix := range []string{record.PrefixToken, record.PrefixJobGrants, record.KeySigningKeys} {
@@ -116,17 +101,6 @@ func (r *restorer) warnOfCredentials() {
 				"afterwards, look for them in `perigee audit list`, and revoke them")
 			return
 		}
-	}
-}
-
-func (r *restorer) warnOfLoadBalancers() {
-	var jobs []string
-	for _, u := range recordsOf[*record.Upstreams](r.State, record.PrefixUpstreams) {
-		jobs = append(jobs, u.Job)
-	}
-	if len(jobs) > 0 {
-		r.warn("the load balancer will keep only Perigee's instances in the services of %s: "+
-			"if another scheduler has instances there, register them again afterwards", english.List(jobs, maxNamed))
 	}
 }
 

@@ -77,38 +77,27 @@ func (w *world) previewWarnings(replaced *world) string {
 	return strings.Join(plan.Warnings[1:], "\n")
 }
 
-func TestRun_NamesTheChangesThatItUndoes(t *testing.T) {
+func TestRun_DoesNotWarnOfWhatItKeeps(t *testing.T) {
 	t.Parallel()
 	backup, later := newBusyWorld(t), newBusyWorld(t)
-	require.Empty(t, backup.previewWarnings(later))
-	later.task("abcd-000003", dbJob, record.TaskState_TASK_STATE_RUNNING)
-	later.volume("abcd-000003")
-	require.Empty(t, backup.previewWarnings(later), "the database has only restarted")
-
 	later.volume("abcd-000004")
 	later.run(record.RunState_RUN_STATE_SUCCEEDED)
+	later.Delete(record.TaskKey("abcd-000002"))
 	later.put(record.TokenKey("t1"), &record.Token{Id: "t1", RevokedAt: 1})
-	later.Delete(record.TokenKey("expired"))
-	later.Delete(record.KeySigningKeys)
 	later.Delete(record.JobGrantsKey("shop"))
-	warnings := backup.previewWarnings(later)
-	require.Regexp(t, "volume exec.*shop/prod/db/0 on h1", warnings)
-	require.Regexp(t, "have ended since the backup.*shop/prod/load/r1", warnings)
-	require.NotContains(t, warnings, "valid again")
+	require.Empty(t, backup.previewWarnings(later))
 }
 
 func TestRun_WarnsOfUnknownChanges(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, newWorld(t).previewWarnings(nil))
 	backup, restored := newBusyWorld(t), newBusyWorld(t)
-	backup.put(record.UpstreamsKey(dbJob), &record.Upstreams{Job: dbJob, Service: []byte("{}")})
 	restored.put(record.KeyCluster, &record.Cluster{Incarnation: "efgh"})
 	for _, replaced := range []*world{nil, restored} {
 		warnings := backup.previewWarnings(replaced)
 		require.Regexp(t, "volume exec.*shop/prod/db/0 on h1", warnings)
 		require.Regexp(t, "if they have ended.*shop/prod/load/r1", warnings)
 		require.Contains(t, warnings, "perigee audit list")
-		require.Regexp(t, "load balancer.*shop/prod/db", warnings)
 	}
 }
 

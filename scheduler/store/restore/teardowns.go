@@ -25,8 +25,8 @@ func listRuns(runs []*record.Run) string {
 }
 
 // warnOfStoppedRuns names the runs of workflows that the restore stops.
-func (r *restorer) warnOfStoppedRuns() {
-	runs := slices.DeleteFunc(matchingRuns(r.State, core.HasUnfinishedCleanup), (*record.Run).IsStopping)
+func (r *restorer) warnOfStoppedRuns(state *contents.State) {
+	runs := slices.DeleteFunc(matchingRuns(state, core.HasUnfinishedCleanup), (*record.Run).IsStopping)
 	if len(runs) > 0 {
 		r.warn("these runs will stop and run their teardowns and tasks with when: ended, which may already have "+
 			"removed their results: %s. Afterwards, repeat them with `perigee workflow rerun`", listRuns(runs))
@@ -34,13 +34,14 @@ func (r *restorer) warnOfStoppedRuns() {
 }
 
 // warnOfForgottenTeardowns names the runs that began after the backup, whose resources nothing will remove.
-func (r *restorer) warnOfForgottenTeardowns(later *contents.State) {
-	if later == nil {
+func (r *restorer) warnOfForgottenTeardowns(k *keeper) {
+	if k.later == nil {
 		r.warnOfWorkflowsWithTeardowns()
 		return
 	}
-	runs := slices.DeleteFunc(matchingRuns(later, core.HasUnfinishedTeardown), func(run *record.Run) bool {
-		return recordOf[*record.Run](r.State, record.RunKey(run.Job, run.Id)).GetStartedAt() != 0
+	runs := slices.DeleteFunc(matchingRuns(k.later, core.HasUnfinishedTeardown), func(run *record.Run) bool {
+		restored := recordOf[*record.Run](k.state, record.KeyOf(run))
+		return !hasEnded(restored) && restored.StartedAt != 0
 	})
 	if len(runs) > 0 {
 		r.warn("these runs began after the backup, so their teardowns will not run: %s. "+
