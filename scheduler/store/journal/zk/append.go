@@ -76,6 +76,7 @@ func (j *Journal) prepareBatch(ctx context.Context, group []*record.Entry) (*bat
 		}
 		b.entries = append(b.entries, encoded)
 	}
+	j.last = stampOf(group[len(group)-1])
 	return b, nil
 }
 
@@ -137,11 +138,19 @@ func (j *Journal) writeMulti(b *batch) (n int, err error) {
 		ops = append(ops, zookeeper.Create(path, content))
 		room -= len(content) + opOverhead
 	}
-	if err := j.session.Multi(ops...); err != nil {
+	err = j.session.Multi(ops...)
+	op, isOpError := errors.AsType[*zookeeper.OpError](err)
+	if isOpError && b.first > 1 && op.Op == checkPreviousOp && errors.Is(err, zklib.ErrNoNode) {
+		return 0, fmt.Errorf("ZooKeeper has lost entry %d: %w", b.first-1, journal.ErrFenced)
+	}
+	if err != nil {
 		return 0, j.wrapFenced(err)
 	}
 	return n, nil
 }
+
+// checkPreviousOp is the position, in an append's multi, of the check that the previous entry exists.
+const checkPreviousOp = 1
 
 // opOverhead is roughly the size of an operation in a multi without its content.
 const opOverhead = 300

@@ -66,6 +66,7 @@ type Journal struct {
 	session      session // of this leadership
 	epochVersion int32   // version of the epoch znode in this leadership
 	pos          journal.Position
+	last         stamp       // of the last entry that this leadership has read or tried to append
 	snapshot     snapshotRef // the newest; zero if there is none
 	damaged      map[string]bool
 	size         logSize

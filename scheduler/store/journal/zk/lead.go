@@ -70,6 +70,7 @@ func (j *Journal) lead(ctx context.Context, c *cursor, apply journal.Applier) (j
 	defer j.mu.Unlock()
 	j.leading, j.failed, j.session, j.epochVersion = true, false, s, version
 	j.pos = journal.Position{Epoch: epoch, Index: c.next}
+	j.last = c.last
 	j.publishStat(c.next - 1)
 	return j.pos, nil
 }
@@ -88,7 +89,7 @@ func (j *Journal) readAll(ctx context.Context, s session, c *cursor, apply journ
 		if !errors.Is(err, journal.ErrBehind) {
 			return c, err
 		}
-		j.log.Info("the next entries were compacted; reloading the journal", "error", err)
+		j.log.Info("cannot continue after the last entry; reloading the journal", "error", err)
 		c = nil
 	}
 }
@@ -126,7 +127,7 @@ func (j *Journal) cursorAfterLeading(apply journal.Applier) *cursor {
 	if !ok || !j.leading || j.failed || r.Applied()+1 != j.pos.Index || j.checkSession() != nil {
 		return nil
 	}
-	return &cursor{apply: apply, next: j.pos.Index, snapshotIndex: j.snapshot.Index, manifestVersion: -1}
+	return &cursor{apply: apply, next: j.pos.Index, snapshotIndex: j.snapshot.Index, manifestVersion: -1, last: j.last}
 }
 
 // follow replays the journal and then tails it, on a single session.
@@ -141,6 +142,7 @@ func (j *Journal) follow(ctx context.Context, s session, apply journal.Applier) 
 		}
 		j.cursor = c
 	}
+	reconnected := s.Reconnected() // a watch misses entries created and deleted while disconnected
 	// Read everything that exists, and detect missing entries: readTail would wait for them forever.
 	if err := j.readLog(ctx, s, j.cursor); err != nil {
 		return err
@@ -151,7 +153,14 @@ func (j *Journal) follow(ctx context.Context, s session, apply journal.Applier) 
 		}
 	}
 	for {
-		reconnected := s.Reconnected() // a watch misses entries created and deleted while disconnected
+		select {
+		case <-reconnected:
+			reconnected = s.Reconnected()
+			if err := checkUnchanged(s, j.cursor); err != nil {
+				return err
+			}
+		default:
+		}
 		if err := j.readTail(ctx, s, j.cursor); err != nil {
 			return err
 		}

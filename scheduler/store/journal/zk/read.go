@@ -24,6 +24,7 @@ type cursor struct {
 	next            uint64 // index of the next entry to read
 	snapshotIndex   uint64
 	manifestVersion int32 // last version seen
+	last            stamp // of the entry before next; zero if that was not read
 }
 
 // applyError is an error from the Applier. Reading must then start over.
@@ -170,6 +171,9 @@ func readChunks(ctx context.Context, s session, ref snapshotRef) ([][]byte, erro
 
 // readLog delivers all existing entries. If one is missing before the last, it was either compacted away or lost.
 func (j *Journal) readLog(ctx context.Context, s session, c *cursor) error {
+	if err := checkUnchanged(s, c); err != nil {
+		return err
+	}
 	names, err := s.Children(logNode)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", s.Path(logNode), err)
@@ -246,6 +250,7 @@ func (j *Journal) deliver(s session, c *cursor, e *record.Entry, size int) error
 		return corruptf(s.Path(logPath(e.GetIndex())), "%v", err)
 	}
 	c.next = e.GetIndex() + 1
+	c.last = stampOf(e)
 	if e.GetIndex() > c.snapshotIndex {
 		j.mu.Lock()
 		j.size.add(e.GetIndex(), size)
