@@ -25,6 +25,8 @@ type responseWriter struct {
 	head    bool // HEAD: streams write no body
 	body    *trackedBody
 
+	isClientGone bool // a write has failed
+
 	rerouted      context.Context       // ends when another scheduler should serve this read; nil if none could
 	startIndex    uint64                // of the state when the request arrived
 	shouldDiscard func(status int) bool // nil outside serveUnless
@@ -72,7 +74,9 @@ func (w *responseWriter) Write(b []byte) (int, error) {
 	if w.status == 0 {
 		w.status = http.StatusOK
 	}
-	return w.ResponseWriter.Write(b)
+	n, err := w.ResponseWriter.Write(b)
+	w.isClientGone = w.isClientGone || err != nil
+	return n, err
 }
 
 // Unwrap supports http.ResponseController.

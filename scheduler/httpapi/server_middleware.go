@@ -58,6 +58,9 @@ func (s *handlerDeps) recover(w *responseWriter, r *http.Request) {
 	if err, ok := p.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 		panic(p)
 	}
+	if _, isError := p.(error); isError && w.isClientGone { // huma panics if it cannot write a response
+		panic(http.ErrAbortHandler)
+	}
 	s.Log.Error("panic in the API", "method", r.Method, "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
 	if w.status != 0 {
 		panic(http.ErrAbortHandler)
