@@ -123,6 +123,10 @@ func (r *logReader) attemptsOfRuns(ctx context.Context, job *api.Job) ([]attempt
 		}
 		found = append(found, a...)
 	}
+	if len(found) == 0 && !r.follow && page.HistoryErr != nil {
+		return nil, fmt.Errorf("no recent run of %s has written anything, and the history is unavailable: %w",
+			job.Job, page.HistoryErr)
+	}
 	if len(found) == 0 && !r.follow {
 		return nil, notFoundf("no run of %s has written anything yet", job.Job)
 	}

@@ -75,8 +75,13 @@ func runListCommand(a *app) *cobra.Command {
 				}
 				emptyMsg = fmt.Sprintf("No matching runs of %[1]s. `perigee run %[1]s` starts one.", args[0])
 				f.Cursor, f.Limit = "", 1
-				if past, err := c.RunsAndPast(cmd.Context(), args[0], f, j.CreatedAt); err == nil &&
-					len(past.Items) > 0 {
+				switch past, err := c.RunsAndPast(cmd.Context(), args[0], f, j.CreatedAt); {
+				case err != nil:
+					return err
+				case past.HistoryErr != nil:
+					emptyMsg = fmt.Sprintf("No recent runs of %s match. Earlier ones are unknown, "+
+						"since the history is unavailable: %v", args[0], past.HistoryErr)
+				case len(past.Items) > 0:
 					emptyMsg = fmt.Sprintf("No recent runs of %[1]s match. "+
 						"`perigee history run list --job %[1]s` lists earlier ones.", args[0])
 				}

@@ -14,6 +14,8 @@ const runRoute = jobRoute + "/runs/{run}"
 
 // runList is a page of a job's runs.
 type runList struct {
+	HistoryErr error // why earlier runs may be missing
+
 	Job, Path string
 	Runs      []api.Run
 	Next      string
@@ -53,6 +55,7 @@ func (s *Server) addRunPages() {
 			return "", nil, err
 		}
 		l.Runs, l.Next = page.Items, page.Next
+		l.HistoryErr = page.HistoryErr
 		if name := v.query("group"); name != "" {
 			l.Group, err = v.RunGroup(v.ctx(), v.job(), name)
 			if err == nil && l.State == "" {

@@ -52,19 +52,27 @@ const (
 	historyTimeout = 3 * time.Second
 )
 
+// RunPage is a page of RunsAndPast.
+type RunPage struct {
+	api.Page[api.Run]
+	// HistoryErr is why the page may lack earlier runs; nil if it does not.
+	HistoryErr error
+}
+
 // RunsAndPast is like Runs, but continues with the runs that are only in history and ended at or after since. Pass the
 // job's CreatedAt to exclude the runs of a removed job with the same name. If history cannot be read, the page that
-// ends the live state is the last one.
-func (c *Client) RunsAndPast(
-	ctx context.Context, job string, f RunFilter, since time.Time,
-) (*api.Page[api.Run], error) {
-	out, limit := &api.Page[api.Run]{Items: []api.Run{}}, cmp.Or(f.Limit, 100)
+// ends the live state is the last one, and has HistoryErr.
+func (c *Client) RunsAndPast(ctx context.Context, job string, f RunFilter, since time.Time) (*RunPage, error) {
+	out, limit := &RunPage{Items: []api.Run{}}, cmp.Or(f.Limit, 100)
 	cursor, onlyPast := strings.CutPrefix(f.Cursor, historyCursorPrefix)
 	if !onlyPast {
-		var err error
-		if out, err = c.Runs(ctx, job, f); err != nil || out.Older == "" || f.State == "waiting" ||
-			f.State == "active" {
-			return out, err
+		live, err := c.Runs(ctx, job, f)
+		if err != nil {
+			return nil, err
+		}
+		out.Page = *live
+		if out.Older == "" || f.State == "waiting" || f.State == "active" {
+			return out, nil
 		}
 		if cursor = ""; len(out.Items) == limit {
 			out.Next = historyCursorPrefix
@@ -88,8 +96,9 @@ func (c *Client) RunsAndPast(
 		IsLive:  func(r api.Run) bool { return !r.Archived },
 		MayRead: func(reads, _ int) bool { return reads < 4 },
 	}
-	if err := history.Fill(out, cursor, limit); err != nil && onlyPast {
-		return nil, err
+	out.HistoryErr = history.Fill(&out.Page, cursor, limit)
+	if out.HistoryErr != nil && onlyPast {
+		return nil, out.HistoryErr
 	}
 	return out, nil
 }

@@ -202,7 +202,12 @@ func (c *call) getRunHistory() (any, error) {
 // there is none.
 func (c *call) findRun(j *api.Job, id string) (*api.Run, error) {
 	for r, err := range client.All(func(cursor string) (*api.Page[api.Run], error) {
-		return c.RunsAndPast(c.Context(), j.Job, client.RunFilter{Group: id, Limit: 1, Cursor: cursor}, j.CreatedAt)
+		filter := client.RunFilter{Group: id, Limit: 1, Cursor: cursor}
+		page, err := c.RunsAndPast(c.Context(), j.Job, filter, j.CreatedAt)
+		if err != nil {
+			return nil, err
+		}
+		return &page.Page, nil
 	}) {
 		return &r, err
 	}
