@@ -198,6 +198,10 @@ type Scheduler struct {
 	// How many journal entries a standby is behind the leader; absent when the leader does not respond.
 	Lag         *uint64 `json:"lag,omitempty"`
 	NotWritable string  `json:"not_writable,omitempty"` // why nothing can be written now; absent when writes work
+	// Why no scheduler leads, if that is because the journal has lost entries.
+	OlderJournal *OlderJournal `json:"older_journal,omitempty"`
+	// The newest journal entries that the scheduler knows of. Its peers check that the journal has them.
+	Seen []SeenEntry `json:"seen,omitempty"`
 	// How slow the Mesos master is; absent when it keeps up, and for standbys.
 	SlowMaster string `json:"slow_master,omitempty"`
 	// Why the scheduler did not respond; the other fields are then from its last report to ZooKeeper.

@@ -189,6 +189,11 @@ func printExtentNotes(o *output, h api.HistoryExtent, more bool, f api.HistoryFi
 		if g.From != nil {
 			from = "from " + o.clock(*g.From)
 		}
+		if g.After == g.Through {
+			note("history has a gap up to %s: it replaces a lost one, so tasks, runs and deploys that ended earlier "+
+				"may be missing", o.clock(g.To))
+			continue
+		}
 		note("history has a gap %s to %s (after event %s, up to %s): the events between are missing, and tasks, "+
 			"runs and deploys that ended then may be", from, o.clock(g.To), g.After, g.Through)
 	}

@@ -78,6 +78,8 @@ func printScheduler(o *output, s *api.Scheduler) {
 	}
 	o.println()
 	switch {
+	case s.OlderJournal != nil:
+		o.printf("There is no leader, since %s.\n", s.OlderJournal.Explain())
 	case s.Leader == "":
 		o.println("There is no leader now.")
 	case s.Role == api.RoleStandby:

@@ -57,7 +57,7 @@ func runSchedulerCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&file, "config", "", "configuration file")
 	c.Flags().BoolVar(&print, "print-config", false, "print every setting and where it comes from, and exit")
 	c.Flags().BoolVar(&newCluster, "new-cluster", false,
-		"create a new cluster at the ZooKeeper path of journal.url, as perigee state create does")
+		"create a new cluster if journal.url has none, even if the history or Mesos knows an earlier one")
 	c.Flags().BoolVar(&newFramework, "new-framework", false, "register as a new framework after Mesos has removed "+
 		"the old one; lists the abandoned tasks, and asks for confirmation")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "with --new-framework: do not ask for confirmation")

@@ -19,7 +19,7 @@ func stateCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "state", Short: "Create, back up, inspect and restore the state of a cluster",
 	}
-	c.AddCommand(backupCommand(a))
+	c.AddCommand(backupCommand(a), acceptCommand(a))
 	c.AddCommand(journalCommands(a)...)
 	return c
 }

@@ -136,6 +136,8 @@ func (o *Options) components(cluster *devcluster.Cluster, log *slog.Logger) ([]d
 	url := make(chan string, 1)
 	s := daemon.Options{Config: settings, Log: log, OwnIssuer: true, ArtifactDirs: o.projectDirs(),
 		AgentDir: o.Dir, Listening: func(u string) { url <- u }}
+	_, err = os.Stat(settings.Journal.Dir())
+	s.NewCluster = os.IsNotExist(err) // whoever deletes the journal of a development cluster wants to start over
 	servers := []daemon.Component{{Name: "outputs", Run: files.run}}
 	if o.Docker {
 		g, err := o.openGateway(settings, log)

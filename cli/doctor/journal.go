@@ -10,8 +10,13 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/storage"
 )
 
-// checkJournal checks where state is stored.
+// checkJournal checks where state is stored, and that the schedulers accept it.
 func (d *doctor) checkJournal(ctx context.Context) []Finding {
+	findings := d.checkStorage(ctx)
+	return append(findings, d.checkOlderJournal(ctx)...)
+}
+
+func (d *doctor) checkStorage(ctx context.Context) []Finding {
 	if servers, path, ok := d.Config.Journal.ZooKeeper(); ok {
 		return d.checkZooKeeperJournal(ctx, servers, path)
 	}
@@ -24,6 +29,11 @@ func (d *doctor) checkJournal(ctx context.Context) []Finding {
 	if err == nil {
 		defer s.Close()
 		_, err = s.Read(ctx, "", discardReader{})
+	}
+	if storage.IsMissing(err) {
+		if refusal := d.checkFirstStart(ctx); refusal != nil {
+			return refusal
+		}
 	}
 	var inUse *file.InUseError
 	switch {

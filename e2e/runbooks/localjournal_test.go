@@ -22,6 +22,7 @@ func TestLocalJournal(t *testing.T) {
 		{"disk-full", freeFullDisk, losesNothing, testtier.All},
 		{"disk-broken", replaceBrokenDisk, losesConnections, testtier.All},
 		{"back-up-stopped-scheduler", backUpJournal, losesConnections, testtier.All},
+		{"journal-missing", putJournalBack, losesConnections, testtier.All},
 		{"replace-machine", copyToNewMachine, losesConnections, testtier.All},
 		{"run-as-root", restoreAsRoot, losesConnections, testtier.All},
 	})
@@ -36,6 +37,7 @@ func failWrites(w *workload) (repair func()) {
 	const diskError = "file too large"
 	w.await(w.documented("perigee scheduler list") + " | grep '" + diskError + "'")
 	require.Contains(w, w.must("! perigee hold create bounces --reason drill 2>&1"), diskError)
+	w.await("perigee status shop/test/web 2>&1 | grep 'cannot write its journal'")
 	w.await("perigee endpoint list shop/test/web --template haproxy-servers | grep '^ *server '")
 	return func() { require.NoError(w, unix.Prlimit(pid, unix.RLIMIT_FSIZE, &before, nil)) }
 }
@@ -63,6 +65,16 @@ func backUpJournal(w *workload) {
 	w.follow("runuser -u perigee -- perigee state backup --journal file:///var/lib/perigee/journal " +
 		"/var/lib/perigee/now.backup")
 	restore(w, "lib/now.backup")
+}
+
+// putJournalBack loses the history too, so that only Mesos knows the cluster.
+func putJournalBack(w *workload) {
+	w.stopAll()
+	w.must("mv lib lib.away; mkdir lib")
+	require.Contains(w, w.must("! perigee scheduler 2>&1"), w.documented("but this cluster has had one")+": Mesos has")
+	require.Contains(w, w.must("! perigee doctor --no-agents"), w.documented("--new-cluster"))
+	w.must("rmdir lib; mv lib.away lib")
+	w.startAll()
 }
 
 // copyToNewMachine gives the scheduler another address.

@@ -34,6 +34,8 @@ var procedures = []procedure{
 	{"replace-ca", replaceCA, losesNothing, testtier.Integration},
 	{"restore", backUpAndRestore, losesConnections, testtier.Integration},
 	{"zookeeper-loses-data", loseZooKeeperData, losesConnections, testtier.Integration},
+	{"older-journal-replaced", restoreNewerState, losesConnections, testtier.Integration},
+	{"older-journal-accepted", acceptOlderJournal, losesConnections, testtier.Integration},
 
 	{"cut-leader-from-zookeeper", func(w *workload) { cutFromZooKeeper(w, w.leader()) }, losesNothing, testtier.All},
 	{"cut-leader-from-mesos", cutLeaderFromMesos, losesNothing, testtier.All},

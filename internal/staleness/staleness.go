@@ -36,7 +36,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	age := resp.Header.Get(Header)
-	t.warn(age)
+	t.warn(age, Cause(resp.Header.Get(CauseHeader)))
 	if warning := mesosWarning(resp.Header); warning != "" && t.WarnMesos != nil {
 		t.WarnMesos(warning)
 	}
@@ -51,9 +51,9 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // warn calls Warn if age is a number of seconds.
-func (t Transport) warn(age string) {
+func (t Transport) warn(age string, cause Cause) {
 	if seconds, err := strconv.ParseUint(age, 10, 32); err == nil {
-		t.Warn(fmt.Sprintf("the scheduler finds no leader, so this is its state of %s ago, which may be outdated",
+		t.Warn(fmt.Sprintf("%s, so this is its state of %s ago, which may be outdated", cause.describe(),
 			time.Duration(seconds)*time.Second))
 	}
 }

@@ -44,6 +44,6 @@ func (b *streamBody) report(line string) {
 		b.transport.Resolve()
 	}
 	if age, ok := strings.CutPrefix(line, stalePrefix); ok {
-		b.transport.warn(age)
+		b.transport.warn(age, "")
 	}
 }

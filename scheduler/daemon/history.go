@@ -29,7 +29,8 @@ func (p *process) openHistory(ctx context.Context) error {
 		URL: address, Cluster: p.Config.Cluster, IsLeader: p.leads, Held: func() engine.Durable {
 			return p.engine.Held()
 		},
-		Keep: c.Keep.Std(), EventsKeep: c.EventsKeep.Std(), Size: int64(c.Size),
+		CheckSuccessor: p.checkHistorySuccessor,
+		Keep:           c.Keep.Std(), EventsKeep: c.EventsKeep.Std(), Size: int64(c.Size),
 		Log: p.Log.With("part", "history"), Now: p.Now,
 	})
 	if err != nil {

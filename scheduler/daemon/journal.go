@@ -20,6 +20,9 @@ func (p *process) openJournal(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := p.refuseSecondCluster(ctx); err != nil {
+		return err
+	}
 	mode := storage.Join
 	if p.NewCluster {
 		mode = storage.Create
@@ -45,7 +48,7 @@ func (p *process) openLease() (err error) {
 	p.lease, err = p.storage.Lease(storage.LeaseOptions{Address: p.url, Version: build.Version,
 		Features: announcedFeatures,
 		Position: p.journalPosition, HistoryIndex: p.historyProgress, RefreshInterval: publishInterval, Now: p.Now,
-		RecordVersion: record.Version, Logger: p.Log.With("part", "lease")})
+		Continuity: p.continuity, RecordVersion: record.Version, Logger: p.Log.With("part", "lease")})
 	return err
 }
 

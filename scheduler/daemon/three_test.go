@@ -137,6 +137,14 @@ func (s *schedulerGroup) config(zookeeper string) *config.Server {
 // start starts a scheduler and waits until it is ready.
 func (s *schedulerGroup) start(change ...func(*daemon.Options)) *process {
 	s.Helper()
+	p := s.launch(change...)
+	p.eventually("it is ready", func() bool { return p.Ready(context.Background()) == nil })
+	return p
+}
+
+// launch starts a scheduler and waits until it listens.
+func (s *schedulerGroup) launch(change ...func(*daemon.Options)) *process {
+	s.Helper()
 	p := &process{schedulerGroup: s, ended: make(chan error, 1)}
 	address := s.zooKeeperAddress()
 	if !bubble.IsActive() {
@@ -169,7 +177,6 @@ func (s *schedulerGroup) start(change ...func(*daemon.Options)) *process {
 		p.ended <- nil // for end
 		s.Fatalf("the scheduler ended: %v", err)
 	}
-	p.eventually("it is ready", func() bool { return p.Ready(context.Background()) == nil })
 	return p
 }
 

@@ -17,6 +17,11 @@
 // under the same lease (supervise.go). Requests of discarded steps are retried; if the owner at fault is unknown, they
 // are retried one at a time, to find the faulty request. The watchdog covers failures that end the process.
 //
+// # An older journal
+//
+// Before it leads, a scheduler checks that the journal has the newest entries of its memory, its history and its peers
+// (olderjournal.go). If not, it keeps the lease and its view, and does nothing until the journal is accepted.
+//
 // # Fairness
 //
 // A step takes requests up to an estimated cost. Expensive ones wait in a backlog, which cheap ones overtake

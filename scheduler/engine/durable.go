@@ -3,7 +3,9 @@ package engine
 import (
 	"slices"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/record/continuity"
 	"github.com/perigee-sched/perigee/scheduler/record/migrate"
 )
 
@@ -14,6 +16,8 @@ type History interface {
 	// Through returns the journal index up to which everything is stored permanently. If shared is true,
 	// all schedulers use one history, and the index holds for all of them.
 	Through() (index uint64, shared bool)
+	// Last returns the newest entry that is known to be stored, of any incarnation, or the zero value. It does not block.
+	Last() api.SeenEntry
 	// Behind reports whether the history works, but has so much to write that large work should wait for it.
 	Behind() bool
 }
@@ -26,10 +30,14 @@ type Durable struct {
 	// Before, with Reloaded, is the last event before Events. The history can no longer get any missing event up to
 	// Before.
 	Before EventID
+	// Recorded, with Reloaded, is the index up to which this scheduler's history has reported to be complete.
+	Recorded uint64
 	// Incarnation of the events.
 	Incarnation string
 	// Index of the group's last entry.
 	Index uint64
+	// Leaderships says who wrote the entries up to Index; it may be nil.
+	Leaderships *record.Leaderships
 	// Finished holds tasks, runs and deploys that have ended, in their latest versions. A record that
 	// changes after its end is repeated.
 	Finished []record.Message
@@ -37,6 +45,11 @@ type Durable struct {
 	Shared map[string]*record.SharedParameters
 	// Events, in order.
 	Events []Published
+}
+
+// Journal returns the journal as of the group.
+func (d *Durable) Journal() continuity.Journal {
+	return continuity.Journal{Incarnation: d.Incarnation, Index: d.Index, Leaderships: d.Leaderships}
 }
 
 // isFinished reports whether a record's task, run or deploy has ended.
@@ -84,8 +97,30 @@ func (e *Engine) recordDurable(d Durable, v *View) {
 		e.opts.OnDurable(d)
 	}
 	if e.opts.History != nil {
-		e.opts.History.Record(withShared(d, v))
+		e.opts.History.Record(e.forHistory(d, v))
 	}
+}
+
+// forHistory fills in the fields that only a history needs.
+func (e *Engine) forHistory(d Durable, v *View) Durable {
+	d.Leaderships = v.journal().Leaderships
+	if d.Reloaded && e.opts.History != nil {
+		address := e.opts.Elected.Address
+		if _, shared := e.opts.History.Through(); shared {
+			address = SharedHistory
+		}
+		for r := range v.Recorders {
+			if r.Address == address || !e.Standby() { // a lone scheduler may have had another address
+				d.Recorded = max(d.Recorded, r.Through)
+			}
+		}
+	}
+	return withShared(d, v)
+}
+
+// Recorders yields the histories that the journal keeps finished records for.
+func (v *View) Recorders(yield func(*record.Recorder) bool) {
+	ascendKind(v.records, record.PrefixRecorder, yield)
 }
 
 // withShared fills in d.Shared. The entry that deletes a run carries its parameters among the finished records, and the
@@ -133,7 +168,7 @@ func (e *Engine) Held() Durable {
 	if d.Incarnation != "" {
 		v := e.View()
 		d.Finished = v.finished()
-		d = withShared(d, v)
+		d = e.forHistory(d, v)
 		d.Index = min(d.Index, v.Index) // while the journal is reloaded, the events come first
 	}
 	return d

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
 )
@@ -73,6 +74,13 @@ type Options struct {
 	// BeforeUpgrade, if not nil, is called before a leader raises the layout of an earlier release's journal. Nobody
 	// can write meanwhile. If it fails, so does the leadership, and the journal stays as it was.
 	BeforeUpgrade func(ctx context.Context) error
+	// BeforeElection, if not nil, is called when a standby has read the journal, before it stands for election.
+	BeforeElection func(ctx context.Context)
+	// SeenByFormerPeers, if not nil, returns what schedulers outside the election have seen. It must not block.
+	SeenByFormerPeers func() []api.SeenEntry
+	// Accept returns the records and events with which an older journal continues, and their new incarnation. It is
+	// required for AcceptJournal.
+	Accept func(Acceptance) (entry *record.Entry, incarnation string, err error)
 	// BeforeStepDown, if not nil, is called before this scheduler steps down, while it can still write, so that it can
 	// save pending state.
 	BeforeStepDown func(ctx context.Context)
@@ -111,6 +119,10 @@ type Engine struct {
 	current atomic.Pointer[leadership]
 
 	upgradeFailure atomic.Pointer[string] // why BeforeUpgrade has ended the last leadership; nil if it has not
+
+	refusal     atomic.Pointer[api.OlderJournal] // this scheduler's own; see olderjournal.go
+	peerRefusal atomic.Pointer[api.OlderJournal] // that of the elected scheduler, while this one stands by
+	missing     atomic.Pointer[api.SeenEntry]    // the last entry that the journal was found to lack
 }
 
 // New returns an Engine. Its view is empty until Run is called.
@@ -139,6 +151,9 @@ func New(opts Options) *Engine {
 
 // leaderHint returns the end of the message "it does not lead", naming the leader if there is one.
 func (e *Engine) leaderHint() string {
+	if older := e.olderJournal(); older != nil {
+		return ", since " + older.Explain()
+	}
 	if leader := e.Leader(); leader != "" && leader != e.opts.Elected.Address {
 		return "; " + leader + " does"
 	}

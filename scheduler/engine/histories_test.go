@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -28,6 +29,8 @@ func (s *fakeHistory) Record(d engine.Durable) {
 	defer s.mu.Unlock()
 	s.reported = append(s.reported, d)
 }
+
+func (s *fakeHistory) Last() api.SeenEntry { return api.SeenEntry{} }
 
 func (s *fakeHistory) Behind() bool { return s.behind.Load() }
 

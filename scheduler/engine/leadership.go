@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,10 @@ type leadership struct {
 	e      *Engine
 	term   lease.Term // nil without a lease
 	caller Caller
+	id     string // see record.Leadership
+
+	accepts  chan *acceptRequest // received from only while the journal is refused
+	verified chan struct{}       // closed once the journal is known to lack nothing
 
 	conn        connection
 	driverEnded chan error // receives the error of a driver that ended by itself
@@ -46,9 +51,14 @@ type leadership struct {
 	steps    stepIndex        // which steps are in which entries
 }
 
+// leadershipIDLength gives 60 random bits.
+const leadershipIDLength = 12
+
 func newLeadership(e *Engine, term lease.Term) *leadership {
 	l := &leadership{
-		e: e, term: term, caller: e.opts.Caller,
+		e: e, term: term, caller: e.opts.Caller, id: rand.Text()[:leadershipIDLength],
+		accepts:     make(chan *acceptRequest),
+		verified:    make(chan struct{}),
 		inbox:       newInbox(),
 		resigned:    make(chan struct{}),
 		stopped:     make(chan struct{}),
@@ -109,9 +119,11 @@ func (l *leadership) run(ctx context.Context) error {
 	l.conn = l.connect(ctx)
 	group.Go(func() error { return l.watch(groupCtx) })
 	group.Go(func() error {
-		if err := l.readJournal(groupCtx); err != nil {
+		if err := l.awaitCompleteJournal(groupCtx); err != nil {
 			return err
 		}
+		close(l.verified)
+		group.Go(func() error { return l.watchSeen(groupCtx) })
 		if err := l.upgradeJournal(groupCtx); err != nil {
 			return err
 		}
@@ -201,18 +213,18 @@ func (l *leadership) connect(ctx context.Context) connection {
 	return c
 }
 
-// readJournal raises the journal's epoch, and reads the rest of the journal into the replica.
-func (l *leadership) readJournal(ctx context.Context) error {
+// readJournal raises the journal's epoch, and reads the rest of the journal into the replica. It returns the
+// journal's state, which is not the published view if the journal has lost entries of that.
+func (l *leadership) readJournal(ctx context.Context) (*View, error) {
 	e := l.e
 	l.began = e.now()
 	position, err := e.opts.Journal.Lead(ctx, e.replica)
 	if err != nil {
-		return fmt.Errorf("lead the journal: %w", err)
+		return nil, fmt.Errorf("lead the journal: %w", err)
 	}
 	l.position = position
-	e.replica.finish(position)
 	l.clock = newClock(e.now, e.log)
-	return nil
+	return e.replica.finish(position), nil
 }
 
 // load loads a core from the view.

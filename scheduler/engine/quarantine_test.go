@@ -215,7 +215,8 @@ func TestQuarantine_AllowsRemoval(t *testing.T) {
 		w.deliver(update(task, "a1", core.MesosKilling))
 		w.do(core.RemoveJob{Job: poisoned})
 		require.Equal(w, []string{task}, w.mesos.killed())
-		require.Equal(w, []string{record.KeyCluster, record.KeyLeader}, slices.Collect(w.engine.View().Keys()))
+		remains := []string{record.KeyCluster, record.KeyLeader, record.KeyLeaderships}
+		require.Equal(w, remains, slices.Collect(w.engine.View().Keys()))
 		require.Contains(w, eventTypes(w, poisoned), "job.removed")
 		w.faults.clear()
 		startRun(w)

@@ -87,7 +87,9 @@ func TestQuarantine_AllowsRemovalOfAWorkflow(t *testing.T) {
 		require.Equal(w, []string{task}, w.mesos.killed())
 		w.do(core.RemoveJob{Job: poisoned})
 		for key := range w.engine.View().Keys() {
-			remains := []string{record.KeyCluster, record.KeyLeader, record.PrefixRunGroup, record.PrefixUnrepaired}
+			remains := []string{
+				record.KeyCluster, record.KeyLeader, record.KeyLeaderships, record.PrefixRunGroup, record.PrefixUnrepaired,
+			}
 			require.Contains(w, remains, record.KindOf(key))
 		}
 		w.engine.View().RunGroups(poisoned, func(g *record.RunGroup) bool {

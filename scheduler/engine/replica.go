@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/record/migrate"
@@ -12,12 +13,16 @@ import (
 // completely, and then keeps it up to date, group by group.
 //
 // The replica detects that the journal is reread from the start when it receives records, or an entry that it has seen
-// before. The old view stays published until the reread is complete.
+// before. The old view stays published until the reread is complete, and for as long as the journal lacks entries of
+// that view.
 type replica struct {
 	e       *Engine
 	loading *View  // nil once published
 	index   uint64 // of the last entry that was applied, or that this scheduler wrote
+	at      int64  // of the last entry that was read, in Unix ms
 	lastKey string // of the last record passed
+
+	isWithheld bool // loading is complete, but older than the published view
 
 	hasEntries  bool    // this load has passed an entry
 	dropped     EventID // the last event before events
@@ -99,9 +104,13 @@ func (r *replica) Apply(group []*record.Entry) error {
 	if r.loading != nil {
 		r.buffer(group)
 		r.apply(r.loading, changes)
+		if r.isWithheld {
+			r.finish(journal.Position{Index: r.index + 1})
+		}
 		return nil
 	}
 	r.index = group[len(group)-1].GetIndex()
+	r.at = group[len(group)-1].GetAt()
 	var incarnation string
 	r.e.changeView(func(v *View) {
 		r.apply(v, changes)
@@ -123,26 +132,35 @@ func (r *replica) Applied() uint64 { return r.index }
 
 // Reached implements journal.Reader. The journal has passed everything durable up to index.
 func (r *replica) Reached(index uint64) error {
-	if r.loading != nil {
-		r.finish(journal.Position{Index: max(index, r.index) + 1})
+	if r.loading != nil || index < r.index {
+		r.finish(journal.Position{Index: index + 1})
 	}
 	return nil
 }
 
-// finish publishes the loaded view once everything before a position was read.
-func (r *replica) finish(pos journal.Position) {
+// finish returns the journal's state once everything before a position was read. It publishes that state, unless the
+// published one is newer.
+func (r *replica) finish(pos journal.Position) *View {
+	if pos.Index <= r.index { // the replay of an empty journal passes nothing that would restart the replica
+		r.restart()
+	}
 	v := r.loading
 	if v == nil {
 		r.e.changeView(func(v *View) { v.Index, v.Epoch = pos.Index-1, max(v.Epoch, pos.Epoch) })
 		r.index = pos.Index - 1
-		return
+		return r.e.View()
 	}
 	v.Index, v.Epoch, v.Loaded = pos.Index-1, max(v.Epoch, pos.Epoch), true
 	r.index = v.Index
+	r.isWithheld = v.journal().Lacks(r.e.inMemory())
+	if r.isWithheld {
+		return v
+	}
 	if c := v.Cluster(); c != nil {
 		if !r.hasEntries {
 			r.dropped = endOfEntry(v.Index)
 		}
+		r.dropEventsBefore(v.journal().FirstIndex())
 		for i := range r.events {
 			r.events[i].ID.Incarnation = c.Incarnation
 		}
@@ -154,6 +172,15 @@ func (r *replica) finish(pos journal.Position) {
 	}
 	r.e.publish(v)
 	r.loading, r.events, r.historyOnly, r.lastKey = nil, nil, nil, ""
+	return v
+}
+
+// dropEventsBefore drops the buffered events of earlier incarnations, which were published under other IDs.
+func (r *replica) dropEventsBefore(index uint64) {
+	if r.dropped.Index < index {
+		r.dropped = EventID{}
+		r.events = slices.DeleteFunc(r.events, func(p Published) bool { return p.ID.Index < index })
+	}
 }
 
 // buffer stores the events and history-only records of a group until everything is loaded.
@@ -163,6 +190,7 @@ func (r *replica) buffer(group []*record.Entry) {
 	}
 	last := group[len(group)-1]
 	r.index, r.loading.Epoch = last.GetIndex(), last.GetEpoch()
+	r.at = last.GetAt()
 	r.events = append(r.events, decodeEvents("", group)...)
 	r.historyOnly = append(r.historyOnly, historyOnlyRecords(group)...)
 	if extra := len(r.events) - r.e.opts.MaxEvents; extra > r.e.opts.MaxEvents/4 {

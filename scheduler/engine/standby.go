@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
@@ -76,6 +77,10 @@ func (e *Engine) standBy(ctx context.Context) (lease.Term, error) {
 			return groupCtx.Err()
 		}
 		group.Go(func() error { e.preloadLoop(followCtx); return nil })
+		group.Go(func() error { e.watchPeerRefusal(followCtx); return nil })
+		if e.opts.BeforeElection != nil {
+			e.opts.BeforeElection(groupCtx)
+		}
 		term, err = e.acquire(groupCtx)
 		return err
 	})
@@ -181,6 +186,9 @@ func (e *Engine) lead(ctx context.Context, term lease.Term) error {
 
 // isFatal reports whether the next leadership would fail with the same error.
 func (e *Engine) isFatal(err error) bool {
+	if errors.Is(err, errEntryUnknown) {
+		return false
+	}
 	// Without a standby, the storage is local to this machine, so report its errors immediately.
 	return !e.Standby() || isPermanent(err)
 }
@@ -243,7 +251,7 @@ func (e *Engine) Leader() string {
 	if e.Leads() {
 		return e.opts.Elected.Address
 	}
-	if e.opts.Lease == nil {
+	if e.opts.Lease == nil || e.olderJournal() != nil {
 		return ""
 	}
 	return e.opts.Lease.Leader()
@@ -287,6 +295,8 @@ type Status struct {
 	Stalled string
 	// Problem is the reason why the leader is unknown; "" if it is known or there is none.
 	Problem string
+	// OlderJournal is set while the elected scheduler refuses to lead. Leader is "" then.
+	OlderJournal *api.OlderJournal
 	// Schedulers lists all live schedulers: the leader first, and those that do not stand for election
 	// last. It is nil while the lease does not know them.
 	Schedulers []lease.Member
@@ -304,6 +314,7 @@ func (e *Engine) Status() Status {
 	if failure := e.upgradeFailure.Load(); failure != nil && s.Leader == "" {
 		s.Stalled = *failure
 	}
+	s.OlderJournal = e.olderJournal()
 	s.Schedulers, _ = e.members()
 	if p, ok := e.opts.Lease.(interface{ Problem() string }); ok && s.Leader == "" {
 		s.Problem = p.Problem()

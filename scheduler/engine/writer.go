@@ -226,11 +226,14 @@ func waiterError(err error) error {
 // long past.
 func (w *writer) commit(ctx, graceCtx context.Context, entry *record.Entry, batch []effects) error {
 	if entry != nil {
-		group, err := w.append(ctx, graceCtx, entry, batch)
+		group, leaderships, err := w.l.split(entry, batch)
 		if err != nil {
+			return fmt.Errorf("split entry %d: %w", entry.Index, err)
+		}
+		if err := w.appendGroup(ctx, graceCtx, group, batch); err != nil {
 			return err
 		}
-		w.publish(group, batch)
+		w.publish(group, batch, leaderships)
 	}
 	if !w.mayCall(batch) {
 		w.sendReplies(batch)
@@ -285,16 +288,12 @@ func errorOf(r core.Reply) error {
 // resolveInterval is the interval between queries for an unknown outcome.
 const resolveInterval = 500 * time.Millisecond
 
-// append makes an entry durable and returns the group that it was written as. While the outcome is
-// unknown, the loop decides nothing more, and the waiters get ErrUnknownOutcome.
-func (w *writer) append(ctx, graceCtx context.Context, entry *record.Entry, batch []effects) ([]*record.Entry, error) {
-	e, l := w.e, w.l
-	group, err := journal.Split(entry, journal.MaxEntryBytes)
-	if err != nil {
-		return nil, fmt.Errorf("split entry %d: %w", entry.Index, err)
-	}
+// appendGroup makes a group durable. While the outcome is unknown, the loop decides nothing more, and the waiters get
+// ErrUnknownOutcome.
+func (w *writer) appendGroup(ctx, graceCtx context.Context, group []*record.Entry, batch []effects) error {
+	e, l, entry := w.e, w.l, group[0]
 	start := time.Now()
-	err = e.opts.Journal.Append(graceCtx, group)
+	err := e.opts.Journal.Append(graceCtx, group)
 	if errors.Is(err, journal.ErrUnknown) {
 		for _, out := range batch {
 			out.fail(ErrUnknownOutcome)
@@ -306,7 +305,7 @@ func (w *writer) append(ctx, graceCtx context.Context, entry *record.Entry, batc
 		l.stall.end()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("append entry %d: %w", entry.Index, err)
+		return fmt.Errorf("append entry %d: %w", entry.Index, err)
 	}
 	e.Stats.recordAppend(len(batch), time.Since(start))
 	l.position.Index += uint64(len(group))
@@ -314,7 +313,7 @@ func (w *writer) append(ctx, graceCtx context.Context, entry *record.Entry, batc
 		l.steps.add(l.position.Index-1, step)
 	}
 	signal(l.compactions)
-	return group, nil
+	return nil
 }
 
 // lastStep returns the number of a batch's last step, or 0 if it has only writes of the engine itself.
@@ -378,8 +377,8 @@ func (w *writer) awaitTerm(ctx context.Context) error {
 	return nil
 }
 
-// publish publishes a durable batch: the view, then its events.
-func (w *writer) publish(group []*record.Entry, batch []effects) {
+// publish publishes a durable batch: the view, then its events. leaderships is nil if it is unchanged.
+func (w *writer) publish(group []*record.Entry, batch []effects, leaderships *record.Leaderships) {
 	e := w.e
 	var incarnation string
 	e.publishMu.Lock()
@@ -388,6 +387,9 @@ func (w *writer) publish(group []*record.Entry, batch []effects) {
 			for _, wr := range out.ready.Writes {
 				v.put(wr.Key, wr.Record)
 			}
+		}
+		if leaderships != nil {
+			v.put(record.KeyLeaderships, leaderships)
 		}
 		v.Index, v.Epoch = w.l.position.Index-1, w.l.position.Epoch
 		v.Leads = v.Leads || lastStep(batch) != 0

@@ -28,6 +28,9 @@ type Local struct {
 	Elected string         // address of the leader according to the election; "" if unknown
 	Writer  string         // address of the last leader according to the journal; "" if there was none
 	Members []lease.Member // according to the election; empty if unknown
+
+	IsDiskFailing bool              // it cannot write its local journal, so it does not count as leading
+	OlderJournal  *api.OlderJournal // why the elected scheduler refuses to lead; nil if it does not
 }
 
 // Options configure a Monitor. All are required.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
 // State is how a scheduler's state relates to the leader's.
@@ -42,6 +43,8 @@ type Verdict struct {
 	LeaderIndex uint64
 	// ConfirmedAt is the last time at which the leader is known to have had no more than this scheduler has.
 	ConfirmedAt time.Time
+	// Cause is why there is no leader; "" if there is one, or the cause is unknown.
+	Cause staleness.Cause
 }
 
 // evidence is the input of one check.
@@ -70,6 +73,13 @@ func (j *judge) decide(e evidence) Verdict {
 	}
 	v := &j.verdict
 	v.Leader, v.LeaderIndex = e.leader()
+	if older := e.olderJournal(); older != nil && v.Leader == "" {
+		return j.decideWithOlderJournal(e, older)
+	}
+	v.Cause = ""
+	if e.local.IsDiskFailing {
+		v.Cause = staleness.UnwritableJournal
+	}
 	j.trackProgress(e)
 	v.State = j.nextState(e)
 	v.Isolated = v.State == Leaderless && e.isIsolated()
@@ -78,6 +88,31 @@ func (j *judge) decide(e evidence) Verdict {
 		v.Source = e.source()
 	}
 	return *v
+}
+
+// decideWithOlderJournal lets the scheduler with the lost entries serve all reads. Indices say little then, since the
+// journal may have grown again.
+func (j *judge) decideWithOlderJournal(e evidence, older *api.OlderJournal) Verdict {
+	v := Verdict{State: Leaderless, ConfirmedAt: j.verdict.ConfirmedAt, Cause: staleness.OlderJournal}
+	isHolder := func(peer *api.Scheduler) bool { return peer.Address == older.Missing.Scheduler }
+	if older.Missing.In == api.SeenInMemory && slices.ContainsFunc(e.responses, isHolder) {
+		v.Source = older.Missing.Scheduler
+		if e.local.Index <= older.Index {
+			v.State = Behind
+		}
+	}
+	*j = judge{verdict: v}
+	return v
+}
+
+// olderJournal returns the refusal of the elected scheduler. It reports that sooner itself than the election does.
+func (e evidence) olderJournal() *api.OlderJournal {
+	for _, peer := range e.responses {
+		if older := peer.OlderJournal; older != nil && older.Elected == peer.Address {
+			return older
+		}
+	}
+	return e.local.OlderJournal
 }
 
 func (j *judge) trackProgress(e evidence) {

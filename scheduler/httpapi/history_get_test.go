@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/store/history"
 )
@@ -45,6 +46,8 @@ func (s *historyProxy) pause() (resume func()) {
 		}
 	}
 }
+
+func (s *historyProxy) Last() api.SeenEntry { return api.SeenEntry{} }
 
 func (s *historyProxy) Behind() bool { return false }
 

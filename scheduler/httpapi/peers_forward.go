@@ -113,7 +113,7 @@ func (s *relay) proxy(
 				return context.Cause(ctx)
 			}
 			if resp.Header.Get(staleness.Header) != "" || resp.Header.Get(api.HeaderRole) == api.RoleLeader {
-				w.Header().Del(staleness.Header) // the age of this scheduler's state does not apply
+				staleness.Unmark(w.Header()) // the age of this scheduler's state does not apply
 			}
 			w.Header().Del(staleness.MesosHeader)
 			if resp.Header.Get(api.HeaderRole) != "" { // otherwise the caller may not see the schedulers

@@ -18,8 +18,10 @@ func (s *peers) newMonitor() *freshness.Monitor {
 func (s *peers) localKnowledge() freshness.Local {
 	v, status := s.Scheduler.View(), s.Scheduler.Status()
 	hasExpiredLease := v.Leads && !status.Leads
+	isDiskFailing := status.Stalled != "" && !s.Scheduler.Standby()
 	return freshness.Local{
-		Address: status.Address, Loaded: v.Loaded, Index: v.Index, Leads: status.Leads,
+		Address: status.Address, Loaded: v.Loaded, Index: v.Index, Leads: status.Leads && !isDiskFailing,
+		IsDiskFailing: isDiskFailing, OlderJournal: status.OlderJournal,
 		CutOff: status.Problem != "" || hasExpiredLease, Elected: status.Leader, Members: status.Schedulers,
 		Writer: v.Leader().GetAddress(),
 	}
@@ -64,6 +66,7 @@ func (s *relay) routeByFreshness(next http.Handler) http.Handler {
 		}
 		if verdict.State == freshness.Leaderless {
 			staleness.Mark(w.Header(), time.Since(verdict.ConfirmedAt))
+			staleness.MarkCause(w.Header(), verdict.Cause)
 			prefersPeer := r.Method == http.MethodGet && !op.servedBy.pinnedWithoutLeader
 			if prefersPeer && s.delegate(w, r, verdict.Source) {
 				return

@@ -48,7 +48,7 @@ func (s *relay) serveRead(w *responseWriter, r *http.Request, next http.Handler)
 		return
 	}
 	if leader != "" { // it may have been elected since the last verdict
-		w.Header().Del(staleness.Header)
+		staleness.Unmark(w.Header())
 	}
 	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), authResultKey{}, nil))) // identify the caller again
 }

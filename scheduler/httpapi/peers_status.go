@@ -120,6 +120,7 @@ func (s schedulerHandlers) localStatus() api.Scheduler {
 		Address: status.Address, Version: s.Version, Cluster: s.Cluster, Role: api.RoleStandby,
 		Leader: status.Leader, Index: v.Index, Epoch: v.Epoch, NotWritable: status.Stalled,
 		SlowMaster: v.Observed.Flow.SlowReason(), FirstVersion: v.Cluster().GetFirstVersion(),
+		OlderJournal: status.OlderJournal, Seen: s.Scheduler.Seen(),
 	}
 	if status.Leads {
 		out.Role = api.RoleLeader
@@ -162,6 +163,9 @@ func firehoseOf(to string, c *record.WebhookCursor) *api.Firehose {
 
 // noLeaderReason explains why there is no known leader.
 func noLeaderReason(status engine.Status) string {
+	if status.OlderJournal != nil {
+		return "nobody leads, since " + status.OlderJournal.Explain()
+	}
 	if status.Problem != "" {
 		return "the leader is unknown: " + status.Problem
 	}

@@ -26,7 +26,7 @@ func (s *relay) routeToLeader(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		w := writerOf(r.Context())
 		switch {
-		case s.Scheduler.View().Leads || !s.Scheduler.Standby() || s.operations.lookup(r).local:
+		case s.Scheduler.View().Leads || !s.Scheduler.Standby() || s.operations.lookup(r).local || s.acceptsHere(r):
 			next.ServeHTTP(rw, r)
 		case r.Method != http.MethodGet:
 			s.forwardWrite(w, r, next)
@@ -125,7 +125,8 @@ func (s *relay) retryWrite(w *responseWriter, r *http.Request, next http.Handler
 				mayBeDone.Store(true)
 			}
 		}
-		leaderUnknown := s.Scheduler.Status().Problem != "" // the leader is unknown, possibly for long
+		status := s.Scheduler.Status()
+		leaderUnknown := status.Problem != "" || status.OlderJournal != nil // possibly for long
 		if !canWait || !retryable || leaderUnknown || s.awaitLeader(failoverCtx, prevLeader) != nil {
 			p.write(w)
 			return
@@ -155,6 +156,7 @@ func (s *relay) awaitLeader(failoverCtx context.Context, address string) error {
 // it.
 func (s *relay) leaderURL(r *http.Request) (*url.URL, string) {
 	status := s.Scheduler.Status()
+	status.Leader = s.executorOf(r, status)
 	target, err := url.Parse(status.Leader)
 	switch by := r.Header.Get(api.HeaderForwardedBy); {
 	case status.Leader == "":

@@ -250,6 +250,7 @@ func (r routes) cluster() {
 				"can make it. It ends with a checksum, so `perigee state inspect` detects a broken download.",
 			perm: admin(ofCluster), content: octets, servedBy: readRouting{pinnedWithoutLeader: true}},
 		backupHandlers{r.handlerDeps, make(chan struct{}, maxBackups)}.backupState)
+	r.addAcceptJournal(schedulers)
 	handle(r, operation{id: "get-profile", route: "GET /v1/profiles/{kind}",
 		summary:     "Take a CPU or memory profile of this scheduler",
 		description: "Returns a file for `go tool pprof` or `go tool trace`. A standby profiles itself.",

@@ -151,6 +151,10 @@ type Scheduler interface {
 	Status() engine.Status
 	// StepDown hands over to another scheduler.
 	StepDown(ctx context.Context) error
+	// Seen returns the newest journal entries that this scheduler knows of.
+	Seen() []api.SeenEntry
+	// AcceptJournal continues from the older journal that this scheduler refuses.
+	AcceptJournal(ctx context.Context, actor string, audit *record.Audit) (api.AcceptedJournal, error)
 }
 
 // History provides records that have left the live state. Its errors are ctx's, an api.Invalid about the

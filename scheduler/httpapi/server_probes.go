@@ -42,9 +42,11 @@ func (s probeHandlers) serveReadiness(w http.ResponseWriter, r *http.Request) {
 		}
 		newProblem(http.StatusServiceUnavailable, format, args...).withKind("not-ready").retryAfter(1).write(w)
 	}
-	switch {
-	case v.Leads && s.Scheduler.Status().Stalled != "":
-		notReady("this scheduler cannot write: %s", s.Scheduler.Status().Stalled)
+	switch status := s.Scheduler.Status(); {
+	case status.OlderJournal != nil:
+		notReady("%s", noLeaderReason(status))
+	case status.Stalled != "" && (v.Leads || !s.Scheduler.Standby()):
+		notReady("this scheduler cannot write: %s", status.Stalled)
 	case v.Leads && !s.Scheduler.Leads():
 		notReady("this scheduler cannot renew its lease, and does not know the leader")
 	case v.Leads && !v.Observed.Subscribed:
@@ -60,7 +62,7 @@ func (s probeHandlers) serveReadiness(w http.ResponseWriter, r *http.Request) {
 	case !v.Loaded:
 		notReady("this scheduler has not read its journal yet")
 	case leader == "":
-		notReady("this scheduler stands by, and %s", noLeaderReason(s.Scheduler.Status()))
+		notReady("this scheduler stands by, and %s", noLeaderReason(status))
 	case s.Freshness().State == freshness.Behind:
 		notReady("this scheduler is behind the leader")
 	case s.Freshness().State == freshness.Leaderless:

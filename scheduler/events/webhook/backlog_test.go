@@ -63,6 +63,8 @@ func (p *fakeHistory) Record(d engine.Durable) {
 }
 
 // Behind implements engine.History.
+func (p *fakeHistory) Last() api.SeenEntry { return api.SeenEntry{} }
+
 func (p *fakeHistory) Behind() bool { return false }
 
 func (p *fakeHistory) Through() (uint64, bool) { return 0, false }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
@@ -26,6 +27,9 @@ type Options struct {
 	// Held returns the finished records and events that this scheduler still holds in memory. The history calls it to
 	// refill the queue after an overflow.
 	Held func() engine.Durable
+	// CheckSuccessor, if not nil, is called before a new incarnation follows a stored one, after which the history
+	// rejects the stored one for good. While it returns an error, nothing is written.
+	CheckSuccessor func() error
 	// Keep limits the age of finished tasks, runs and deploys, EventsKeep that of events, and Size the
 	// bytes in use. 0 means no limit.
 	Keep, EventsKeep time.Duration
@@ -123,6 +127,9 @@ func (h *History) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if h.CheckSuccessor != nil {
+		s.checkSuccessor = h.CheckSuccessor
+	}
 	h.store.Store(s)
 	return nil
 }
@@ -142,6 +149,15 @@ func (h *History) Through() (index uint64, shared bool) {
 		index = m.through
 	}
 	return index, h.dialect.isShared()
+}
+
+// Last implements engine.History.
+func (h *History) Last() api.SeenEntry {
+	s := h.store.Load()
+	if s == nil {
+		return api.SeenEntry{}
+	}
+	return s.cachedMark().last()
 }
 
 // Behind implements engine.History. Waiting would not help a history whose writes fail.
@@ -232,6 +248,9 @@ func (h *History) runOnce(ctx context.Context) (wait time.Duration, err error) {
 	if err := h.open(ctx); err != nil {
 		return 0, err
 	}
+	if err := h.closeIfDeleted(); err != nil {
+		return 0, err
+	}
 	if h.dialect.isShared() && !h.IsLeader() {
 		return standbyPollInterval, h.followLeader(ctx)
 	}
@@ -265,6 +284,7 @@ func (h *History) followLeader(ctx context.Context) error {
 	}
 	h.refillQueue()
 	m := s.cachedMark()
+	h.queue.dropSuperseded(m.name)
 	h.queue.trim(journalPos{m.name, m.through})
 	h.stats.refreshUsage(ctx, s)
 	return nil
@@ -275,6 +295,7 @@ func (h *History) writeBatch(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	h.refillQueue()
+	h.queue.dropSuperseded(h.store.Load().cachedMark().name)
 	entries := h.queue.peek(maxRecordsPerTx)
 	if len(entries) == 0 {
 		return 0, nil

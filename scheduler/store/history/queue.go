@@ -169,6 +169,17 @@ func (q *queue) trim(at journalPos) {
 	q.remove(n)
 }
 
+// dropSuperseded removes the entries of earlier incarnations, once another scheduler has begun to store the current one.
+func (q *queue) dropSuperseded(stored string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := 0
+	for stored == q.latest.incarnation && n < len(q.entries) && q.entries[n].Incarnation != stored {
+		n++
+	}
+	q.remove(n)
+}
+
 func (q *queue) remove(n int) {
 	for i := range n {
 		q.items -= q.entries[i].items

@@ -21,8 +21,9 @@ import (
 
 // sqliteFile is a history in a file, used by one scheduler.
 type sqliteFile struct {
-	path string
-	lock *os.File
+	path   string
+	lock   *os.File
+	opened os.FileInfo // of the file, when it was locked
 }
 
 // pragmas apply to all connections, in this order, as auto_vacuum works only on a new file. A commit must
@@ -84,7 +85,11 @@ func (f *sqliteFile) acquireLock() error {
 		lockfile.Release(lock)
 		return fmt.Errorf("open the history: %w", err)
 	}
-	file.Close()
+	defer file.Close()
+	if f.opened, err = file.Stat(); err != nil {
+		lockfile.Release(lock)
+		return fmt.Errorf("open the history: %w", err)
+	}
 	f.lock = lock
 	return nil
 }

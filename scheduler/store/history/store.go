@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
@@ -63,6 +64,8 @@ type store struct {
 	dialect
 	write, read *sql.DB
 	now         func() time.Time
+	// checkSuccessor is Options.CheckSuccessor.
+	checkSuccessor func() error
 
 	// writer has a value while a goroutine uses the following fields. Unlike a mutex, waiting for it can time out.
 	writer   chan struct{}
@@ -84,9 +87,15 @@ type mark struct {
 	incarnation int64
 	name        string // name of the incarnation
 	through     uint64
+	leadership  string         // that wrote the entry through
 	event       engine.EventID // the last stored event
 	eventAt     int64
 	before      engine.EventID // the event just before the incarnation's oldest stored one
+}
+
+// last returns the last stored entry.
+func (m mark) last() api.SeenEntry {
+	return api.SeenEntry{In: api.SeenInHistory, Incarnation: m.name, Index: m.through, Leadership: m.leadership}
 }
 
 // openStore opens the database and migrates its schema to this version.
@@ -96,6 +105,7 @@ func openStore(ctx context.Context, d dialect, cluster string, now func() time.T
 		return nil, err
 	}
 	s := &store{dialect: d, write: write, read: read, now: now, names: newNameCache(), writer: make(chan struct{}, 1)}
+	s.checkSuccessor = func() error { return nil }
 	err = s.migrate(ctx, cluster)
 	if err == nil {
 		err = s.refreshMark(ctx)
@@ -166,12 +176,12 @@ func (s *store) dropConn() {
 }
 
 const selectMark = `SELECT m.incarnation, coalesce(i.name, ''), m.through, m.event_index, m.event_ordinal, m.event_at,
-	coalesce(i.before_index, 0), coalesce(i.before_ordinal, 0)
+	coalesce(i.before_index, 0), coalesce(i.before_ordinal, 0), coalesce(i.leadership, '')
 	FROM mark m LEFT JOIN incarnations i ON i.n = m.incarnation`
 
 func scanMark(row *sql.Row) (m mark, err error) {
 	err = row.Scan(&m.incarnation, &m.name, &m.through, &m.event.Index, &m.event.Ordinal, &m.eventAt, &m.before.Index,
-		&m.before.Ordinal)
+		&m.before.Ordinal, &m.leadership)
 	m.event.Incarnation, m.before.Incarnation = m.name, m.name
 	return m, err
 }
@@ -239,6 +249,7 @@ func (s *store) withBatch(ctx context.Context, fn func(*batch) error) (lost int,
 		if err != nil {
 			return fmt.Errorf("read the history's mark: %w", err)
 		}
+		s.cacheMark(b.mark) // another scheduler may have moved it
 		if err := fn(b); err != nil {
 			return err
 		}

@@ -77,6 +77,18 @@ func (b *batch) addEntry(e queueEntry) error {
 		return err
 	}
 	b.mark.through = e.Index
+	return b.saveLeadership(e.Journal().Last().Leadership)
+}
+
+// saveLeadership records which leadership wrote the entry at the mark.
+func (b *batch) saveLeadership(id string) error {
+	if id == b.mark.leadership {
+		return nil
+	}
+	if _, err := b.exec(`UPDATE incarnations SET leadership = ? WHERE n = ?`, id, b.mark.incarnation); err != nil {
+		return fmt.Errorf("update the history's mark: %w", err)
+	}
+	b.mark.leadership = id
 	return nil
 }
 
@@ -134,10 +146,11 @@ func (b *batch) finish() error {
 	return b.saveMark()
 }
 
-// ensureIncarnation records d's incarnation if it is new. It reports whether all of d is stored already.
+// ensureIncarnation records d's incarnation if it is new. It reports whether to skip d: all of it is stored already,
+// or it comes from a journal that lacks stored entries. The mark then stays, and makes the schedulers refuse to lead.
 func (b *batch) ensureIncarnation(d *engine.Durable) (done bool, err error) {
 	if d.Incarnation == b.mark.name {
-		return d.Index <= b.mark.through, nil
+		return d.Index <= b.mark.through || d.Journal().Lacks(b.mark.last()), nil
 	}
 	var n int64
 	err = b.scanRow(`SELECT n FROM incarnations WHERE name = ?`, []any{d.Incarnation}, &n)
@@ -151,6 +164,12 @@ func (b *batch) ensureIncarnation(d *engine.Durable) (done bool, err error) {
 	case !errors.Is(err, sql.ErrNoRows):
 		return false, fmt.Errorf("look up the incarnation in history: %w", err)
 	}
+	isFirst := b.mark.name == ""
+	if !isFirst {
+		if err := b.checkSuccessor(); err != nil {
+			return false, err
+		}
+	}
 	before := d.Before
 	if !d.Reloaded {
 		before = engine.EventID{}
@@ -163,6 +182,9 @@ func (b *batch) ensureIncarnation(d *engine.Durable) (done bool, err error) {
 	}
 	b.mark = mark{incarnation: n, name: d.Incarnation, event: before, before: before}
 	b.mark.event.Incarnation, b.mark.before.Incarnation = d.Incarnation, d.Incarnation
+	if isFirst {
+		return false, b.recordLostHistory(d)
+	}
 	return false, nil
 }
 

@@ -8,6 +8,8 @@ package lease
 import (
 	"context"
 	"time"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 // Lease is a scheduler's candidacy.
@@ -30,6 +32,11 @@ type Membership interface {
 	Members() ([]Member, <-chan struct{})
 }
 
+// Electorate is implemented by a Term that has read the live schedulers when it began. Membership may lag behind that.
+type Electorate interface {
+	Members() []Member
+}
+
 // Member is the status that a live scheduler last published.
 type Member struct {
 	Address string // of its API
@@ -45,6 +52,10 @@ type Member struct {
 	// History is the journal index up to which its own history is complete; nil if it keeps none or if
 	// unknown.
 	History *uint64
+	// Seen has the newest journal entries that it knows of; nil for releases up to 7f30900c.
+	Seen []api.SeenEntry
+	// Refusal is set if it has won the election, but does not lead.
+	Refusal *api.OlderJournal
 	// Candidate reports whether the member leads or is a candidate.
 	Candidate bool
 }

@@ -45,6 +45,15 @@ func checkLayout(dir string) (exists bool, err error) {
 	return layout != noLayout, err
 }
 
+// IsAbsent reports whether dir has no trace of a journal's content, so that Open would create a new one.
+func IsAbsent(dir string) bool {
+	if exists, err := checkLayout(dir); exists || err != nil || checkRestoreFinished(dir) != nil {
+		return false
+	}
+	logs, _ := listFiles(dir, segmentPattern) // Open reports what cannot be read
+	return len(logs) == 0
+}
+
 func (j *Journal) writeLayout() error {
 	return writeAtomic(j.disk, filepath.Join(j.dir, layoutFile), fmt.Appendf(nil, layoutFormat, layoutVersion))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
@@ -61,11 +62,16 @@ func (j *Journal) lead(ctx context.Context, apply journal.Applier) error {
 		return err
 	}
 	j.pos = journal.Position{Epoch: max(epoch, r.groups.Last().Epoch) + 1, Index: next}
-	if err := writeEpoch(j.disk, j.dir, j.pos.Epoch); err != nil {
+	// The lock keeps other writers out, and the first entry stores the epoch too. So a full disk must only stop appends.
+	if err := writeEpoch(j.disk, j.dir, j.pos.Epoch); err != nil && !isDiskFull(err) {
 		return err
 	}
 	j.saveMark()
 	return j.cleanUp(onDisk)
+}
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // replay delivers groups to an Applier: to Past if the snapshot includes them, and to Apply otherwise.

@@ -24,6 +24,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"
 )
@@ -48,6 +49,8 @@ type Options struct {
 	// HistoryIndex returns the index up to which this scheduler's history is complete, or nil if it has no history. A
 	// nil function reports nothing.
 	HistoryIndex func() *uint64
+	// Continuity, if not nil, returns Seen and Refusal of lease.Member.
+	Continuity func() ([]api.SeenEntry, *api.OlderJournal)
 	// Now is the wall clock. It defaults to time.Now.
 	Now func() time.Time
 	// RefreshInterval is how often to update our member znode and read the others. It defaults to 10 s.
@@ -198,10 +201,14 @@ func (l *Lease) campaign(ctx context.Context) (_ *term, err error) {
 			return nil, err
 		}
 		if prev == "" {
-			if err := l.checkNoneOlder(s); err != nil {
+			members, err := stableMembers(s)
+			if err != nil {
 				return nil, err
 			}
-			return l.startTerm(s, node)
+			if err := l.checkNoneOlder(members); err != nil {
+				return nil, err
+			}
+			return l.startTerm(s, node, members)
 		}
 		stat, gone, err := s.Watch(prev)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"
@@ -194,6 +195,9 @@ type memberJSON struct {
 	History  *uint64  `json:"history,omitempty"` // index up to which its history is complete
 
 	RecordVersion uint32 `json:"record_version,omitempty"`
+
+	Seen    []api.SeenEntry   `json:"seen,omitempty"`
+	Refusal *api.OlderJournal `json:"refusal,omitempty"`
 }
 
 // decodeMember reads a member znode. Unreadable content counts as empty, like that of an older version.
@@ -211,6 +215,8 @@ func decodeMember(b []byte) lease.Member {
 		History:  f.History,
 
 		RecordVersion: f.RecordVersion,
+		Seen:          f.Seen,
+		Refusal:       f.Refusal,
 	}
 	if f.SkewMS != nil {
 		skew := time.Duration(*f.SkewMS) * time.Millisecond
@@ -223,6 +229,9 @@ func (l *Lease) encodeMember() []byte {
 	f := memberJSON{Address: l.o.Address, Version: l.o.Version, Features: l.o.Features,
 		RecordVersion: l.o.RecordVersion}
 	f.Index, f.Epoch = l.o.Position()
+	if l.o.Continuity != nil {
+		f.Seen, f.Refusal = l.o.Continuity()
+	}
 	if l.o.HistoryIndex != nil {
 		f.History = l.o.HistoryIndex()
 	}

@@ -19,30 +19,35 @@ import (
 // errOlderIsAlive means that a candidate has given up its turn.
 var errOlderIsAlive = errors.New("an older scheduler is alive")
 
-// olderMembers returns the live schedulers that cannot read this one's records, in order of succession.
-func (l *Lease) olderMembers(s *zookeeper.Session) ([]lease.Member, error) {
+// stableMembers is like liveMembers, but starts over if a member leaves meanwhile.
+func stableMembers(s *zookeeper.Session) ([]lease.Member, error) {
 	for {
-		members, err := liveMembers(s)
-		if errors.Is(err, zk.ErrNoNode) { // a member has left in the meantime
-			continue
+		if members, err := liveMembers(s); !errors.Is(err, zk.ErrNoNode) {
+			return members, err
 		}
-		return slices.DeleteFunc(members, func(m lease.Member) bool { return m.RecordVersion >= l.o.RecordVersion }), err
 	}
 }
 
-func (l *Lease) checkNoneOlder(s *zookeeper.Session) error {
-	older, err := l.olderMembers(s)
-	if err == nil && len(older) > 0 {
+// olderOf returns the members that cannot read this scheduler's records, in the same order.
+func (l *Lease) olderOf(members []lease.Member) []lease.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m lease.Member) bool {
+		return m.RecordVersion >= l.o.RecordVersion
+	})
+}
+
+func (l *Lease) checkNoneOlder(members []lease.Member) error {
+	if older := l.olderOf(members); len(older) > 0 {
 		return fmt.Errorf("%w: %s has version %s", errOlderIsAlive, older[0].Address, older[0].Version)
 	}
-	return err
+	return nil
 }
 
 // awaitOlderCandidate waits until there is an older candidate to queue behind, or no older scheduler at all.
 func (l *Lease) awaitOlderCandidate(ctx context.Context, s *zookeeper.Session) error {
 	for {
 		_, changed := l.Members()
-		older, err := l.olderMembers(s)
+		members, err := stableMembers(s)
+		older := l.olderOf(members)
 		if err != nil || len(older) == 0 || older[0].Candidate {
 			return err
 		}

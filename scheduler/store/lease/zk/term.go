@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/perigee-sched/perigee/scheduler/store/lease"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"
 )
 
@@ -16,6 +17,7 @@ type term struct {
 	lease   *Lease
 	session *zookeeper.Session
 	node    string
+	members []lease.Member // when it began
 
 	lost     chan struct{}
 	lostOnce sync.Once
@@ -24,12 +26,15 @@ type term struct {
 }
 
 // startTerm starts a term. Its first renewal proves that the session is alive, however old the znode is.
-func (l *Lease) startTerm(s *zookeeper.Session, node string) (*term, error) {
+func (l *Lease) startTerm(s *zookeeper.Session, node string, members []lease.Member) (*term, error) {
 	if err := l.renew(s, node); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	t := &term{lease: l, session: s, node: node, lost: make(chan struct{}), stop: stop, done: make(chan struct{})}
+	t := &term{
+		lease: l, session: s, node: node, members: members,
+		lost: make(chan struct{}), stop: stop, done: make(chan struct{}),
+	}
 	l.mu.Lock()
 	l.current, l.leader = t, l.o.Address
 	l.mu.Unlock()
@@ -94,6 +99,9 @@ func (t *term) Deadline() time.Time {
 		return t.session.Deadline()
 	}
 }
+
+// Members implements lease.Electorate.
+func (t *term) Members() []lease.Member { return t.members }
 
 // Lost implements lease.Term.
 func (t *term) Lost() <-chan struct{} { return t.lost }

@@ -1,0 +1,29 @@
+package cli_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+)
+
+func TestRunList_WithoutTheHistory(t *testing.T) { bubble.Run(t, testRunListWithoutTheHistory) }
+func testRunListWithoutTheHistory(t *testing.T) {
+	damaged := filepath.Join(t.TempDir(), "history.db")
+	require.NoError(t, os.WriteFile(damaged, []byte("this is not a database"), 0o600))
+	w := begin(t, func(c *config.Server) { c.History.URL = "sqlite://" + damaged })
+	w.must("deploy", w.jobFile("load", "job: JOB\nkind: batch\ncommand: ./load\nresources: {cpus: 0.1, memory: 64MiB}\n"))
+	require.Contains(t, w.must("run", "list", "shop/test/load"), "Earlier ones are unknown, since the history is")
+	require.Contains(t, w.run("logs", "shop/test/load").stderr, "the history is unavailable")
+}
+
+func TestStateAccept_WithoutARefusal(t *testing.T) { bubble.Run(t, testStateAcceptWithoutARefusal) }
+func testStateAcceptWithoutARefusal(t *testing.T) {
+	r := begin(t).run("state", "accept", "--yes")
+	require.NotZero(t, r.code)
+	require.Contains(t, r.stderr, "nothing to accept")
+}
