@@ -66,8 +66,8 @@ type Options struct {
 	OnStandby func(isStandby bool)
 	// OnPreloaded, if not nil, is called when a new standby has loaded the state, before it is ready.
 	OnPreloaded func()
-	// NewCluster creates a cluster if journal.url names a path in ZooKeeper without one. Otherwise such a
-	// path is an error.
+	// NewCluster creates a cluster if journal.url has none. Otherwise that is an error in ZooKeeper, and in a directory
+	// if the history or Mesos knows the cluster.
 	NewCluster bool
 	// OwnIssuer makes this scheduler's URL the default of identity.issuer, for a cluster without other schedulers.
 	OwnIssuer bool
@@ -91,7 +91,7 @@ type Options struct {
 // from the start, before the journal is loaded and a Mesos master is found.
 func Run(ctx context.Context, o Options) (err error) {
 	defer raiseMaxProcs()()
-	p := &process{Options: o}
+	p := &process{Options: o, formerPeers: formerPeers{asked: make(chan struct{})}}
 	defer func() { err = errors.Join(err, p.close()) }()
 	if err := p.open(ctx); err != nil {
 		return err
@@ -295,7 +295,7 @@ func (p *process) connect(executors mesos.ExecutorOptions, deliver engine.Delive
 	o := p.mesos
 	o.Framework.WebUI = p.url
 	o.Executor, o.IsLeader, o.Logger = executors, p.leads, p.Log.With("part", "mesos")
-	o.Deliver = accountEnds(p.recorder, deliver)
+	o.Deliver = p.guardRegistration(accountEnds(p.recorder, deliver))
 	d := mesos.New(o)
 	p.driver.Store(d)
 	return d
@@ -337,6 +337,8 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		OnStandby:      p.OnStandby,
 		OnPreloaded:    p.OnPreloaded,
 		Connect:        func(deliver engine.Deliver) engine.Driver { return p.connect(executors, deliver) },
+
+		BeforeElection: p.formerPeers.awaitAsked, SeenByFormerPeers: p.formerPeers.seenEntries, Accept: acceptJournal,
 		Elected: core.Elected{
 			Scheduler: fmt.Sprintf("%s/%d", host, os.Getpid()), Address: p.url, Version: build.Version,
 			Incarnation: restore.NewIncarnation(), Secret: newClusterSecret(),
@@ -391,6 +393,7 @@ func (p *process) run(ctx context.Context) error {
 		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
 		{"sources", p.api.Sources().Run}, {"journal protection", p.protectJournal},
 	}
+	components = append(components, Component{"former peers", p.askFormerPeers})
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})
 	}
@@ -437,7 +440,7 @@ func (p *process) notifyReady(ctx context.Context) error {
 	if err == nil {
 		p.logMissingKeys(v)
 	}
-	if err == nil && p.engine.AwaitLeader(ctx, "") == nil && p.Ready != nil {
+	if err == nil && p.awaitStarted(ctx) == nil && p.Ready != nil {
 		p.Ready()
 	}
 	<-ctx.Done()

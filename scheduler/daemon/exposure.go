@@ -73,7 +73,8 @@ var protectRetries = retry.Backoff{Min: time.Second, Max: time.Minute}
 // protectJournal closes the znodes that were created without credentials. It waits until this scheduler leads: a
 // standby would lock out a leader that has no credentials yet.
 func (p *process) protectJournal(ctx context.Context) error {
-	for failures := 1; p.Config.Journal.Credentials != "" && p.storage != nil; failures++ {
+	isInZooKeeper := p.storage != nil && p.storage.ZooKeeper != nil
+	for failures := 1; isInZooKeeper && p.Config.Journal.Credentials != ""; failures++ {
 		if _, err := p.engine.Await(ctx, func(v *engine.View) bool { return v.Leads }); err != nil {
 			break
 		}
