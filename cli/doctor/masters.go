@@ -59,6 +59,11 @@ func (d *doctor) checkMasters(ctx context.Context) []Finding {
 			"no Mesos master stands for election at the path of mesos.master"))
 	}
 	for _, m := range found {
+		// A standby master redirects to the leader's name, but ZooKeeper gives schedulers its address.
+		redirectsToUnknownName := m.Version != "" && errors.As(m.Err, new(*net.DNSError))
+		if redirectsToUnknownName && d.leader != "" && strings.HasPrefix(o.Master, "zk://") {
+			continue
+		}
 		switch {
 		case m.Err != nil && d.leader == "":
 			findings = append(findings, failed(d.masterAdvice(m.Err), "%s: %s", m.Address, rootCause(m.Err)))
