@@ -121,7 +121,7 @@ mesos: {master: %[3]q, framework_name: %[4]s}
 	require.NotNil(t, killed)
 	require.Regexp(t, `stopping +killed by ann .*: hangs`, m.run("perigee task show "+killed[1]))
 	m.play("monitoring", "Set it up")
-	m.play("operations", "Run three schedulers")
+	m.play("operations", "Change the leader")
 	m.replace = append(m.replace, "file:///var/lib/perigee/journal", g.Journal, "/var/lib/perigee/", m.home+"/")
 	m.play("operations", "Back up and restore")
 

@@ -76,7 +76,7 @@ func (c *cluster) background(name, command string) *program.Process {
 
 func (c *cluster) manual() string {
 	var text strings.Builder
-	for _, page := range []string{"operations.md", "incidents.md", "access.md"} {
+	for _, page := range []string{"production.md", "operations.md", "incidents.md", "access.md"} {
 		data, err := os.ReadFile("../../docs/operators/" + page)
 		require.NoError(c, err)
 		text.Write(data)
