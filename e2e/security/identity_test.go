@@ -256,6 +256,8 @@ command: sleep 1000`), 0o600))
 		}
 		return len(seen) > 1
 	}, e2e.Timeout, 500*time.Millisecond, "the token is renewed")
+	whoami := inTask(next, e2e.Built.Perigee, "token", "whoami")
+	require.Contains(t, whoami.Stdout, "deployer of web", "the task has the URLs of both schedulers: %s", whoami.Stderr)
 	require.Contains(t, g.Must(next, r.Stdout, "identity", "grant", "show", job), "deployer")
 	g.Must(next, admin, "identity", "grant", "remove", job, "web")
 	requireDenied(g, "is granted nothing", next, r.Stdout, "scale", job, "2")

@@ -156,3 +156,25 @@ func TestSecret_IsTakenOnce(t *testing.T) {
 	w.step(Elected{Scheduler: "s3", Incarnation: "wxyz", Secret: []byte("third")})
 	require.Equal(t, "third", string(w.records[record.KeyCluster].(*record.Cluster).Secret))
 }
+
+// Sign-outs leave only once they have expired, since their sessions would work again.
+func TestSignOut_NumberIsBounded(t *testing.T) {
+	t.Parallel()
+	w := newLeaderWorld(t)
+	for i := range maxSignOuts {
+		rec := &record.SignOut{Session: fmt.Sprint(i), ExpiresAt: w.now + 3_600_000}
+		if i == 7 {
+			rec.ExpiresAt = w.now - 1
+		}
+		w.records[record.SignOutKey(rec.Session)] = rec
+	}
+	w.do("fail over")
+	for range 2 {
+		_, err := w.send(Request{Op: SignOut{Session: "instead of 7", KeepFor: 3_600_000}})
+		require.Nil(t, err)
+	}
+	require.Nil(t, w.records[record.SignOutKey("7")])
+	_, err := w.send(Request{Op: SignOut{Session: "one too many", KeepFor: 3_600_000}})
+	require.Equal(t, Conflict, err.Kind)
+	require.Len(t, w.core.tokens.signOuts, maxSignOuts)
+}

@@ -3,6 +3,7 @@
 import base64
 import json
 import subprocess
+import urllib.request
 
 from .archive import now
 from .cluster import SLEEP, SMALL, batch, service
@@ -57,6 +58,9 @@ def add_tokens(c):
                                  "never_expires": True})
     revoked = c.post("/v1/tokens", {"team": "etl", "role": "operator", "description": "left"})
     c.request("DELETE", "/v1/tokens/" + revoked["id"])
+    browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+    browser.open(c.api + "/ui/sign-in", b"token=" + c.token.encode()).close()
+    browser.open(c.api + "/ui/sign-out", b"").close()
     return {kept["text"]: True, revoked["text"]: False}
 
 

@@ -88,7 +88,7 @@ func (n *memoryNetwork) Dial(ctx context.Context, d *network.Dialer, address str
 		return nil, opError("dial", addr, err)
 	}
 	if l := n.find(addr); l != nil {
-		return l.connect(addr)
+		return l.connect(d.LocalAddr, addr)
 	}
 	return nil, refused(addr)
 }
@@ -117,14 +117,16 @@ type listener struct {
 }
 
 // connect returns the client's end of a new connection. As in TCP, it does not wait for Accept.
-func (l *listener) connect(to net.Addr) (net.Conn, error) {
+func (l *listener) connect(from, to net.Addr) (net.Conn, error) {
 	l.changed.L.Lock()
 	defer l.changed.L.Unlock()
 	if l.closed {
 		return nil, refused(to)
 	}
 	l.clients++
-	from := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: firstPort + l.clients%portCount}
+	if from == nil {
+		from = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: firstPort + l.clients%portCount}
+	}
 	up, down := newPipe(), newPipe()
 	l.backlog = append(l.backlog, &conn{in: up, out: down, local: to, remote: from})
 	l.changed.Broadcast()
