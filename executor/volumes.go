@@ -23,6 +23,9 @@ import (
 // volumeLockInterval is how often the executor retries a volume's lock. A blocking flock(2) could not be canceled.
 const volumeLockInterval = 200 * time.Millisecond
 
+// volumeWaitReportInterval limits the updates about the processes that a task waits for, since a daemon may keep forking.
+const volumeWaitReportInterval = 10 * time.Second
+
 // persistentVolume is an open volume of a task.
 type persistentVolume struct {
 	*volume.Volume
@@ -120,7 +123,7 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 // lockVolume waits until no other task uses a volume. Mesos does not ensure that if an agent has returned with a new ID,
 // or has failed to kill a process.
 func (t *task) lockVolume(ctx context.Context, v *volume.Volume) error {
-	reported := ""
+	reported, reportedAt := "", time.Time{}
 	for {
 		locked, err := v.TryLock()
 		if err != nil {
@@ -130,9 +133,10 @@ func (t *task) lockVolume(ctx context.Context, v *volume.Volume) error {
 		if locked && len(earlier) == 0 {
 			break
 		}
-		if reported == "" {
-			reported = describeVolumeWait(v.Name, t.definition.Host, earlier)
-			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, reported)
+		message := describeVolumeWait(v.Name, t.definition.Host, earlier)
+		if message != reported && time.Since(reportedAt) >= volumeWaitReportInterval {
+			reported, reportedAt = message, time.Now()
+			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, message)
 		}
 		if retry.Sleep(ctx, volumeLockInterval) != nil {
 			return context.Cause(ctx)

@@ -110,6 +110,14 @@ tasks:
 	awaitOutput(w.World, "starts old new .", "logs", job+"/0")
 }
 
+// copyAgent kills two agents, and gives the second the work directory of the first.
+func copyAgent(t *testing.T, original, clone *mesostest.Agent) {
+	require.NoError(t, original.Kill())
+	require.NoError(t, clone.Kill())
+	require.NoError(t, os.RemoveAll(clone.WorkDir()))
+	require.NoError(t, exec.Command("cp", "-a", original.WorkDir(), clone.WorkDir()).Run())
+}
+
 func TestVolumes_FollowAMachineToItsNewID_AndACloneOnlyByChoice(t *testing.T) {
 	e2e.RequireRealMesos(t)
 	t.Parallel()
@@ -129,10 +137,7 @@ func TestVolumes_FollowAMachineToItsNewID_AndACloneOnlyByChoice(t *testing.T) {
 
 	w.Must("pause", job)
 	w.Await(job, "its task has ended", func() bool { return w.onlyVolume().Task == "" })
-	require.NoError(t, original.Kill())
-	require.NoError(t, clone.Kill())
-	require.NoError(t, os.RemoveAll(clone.WorkDir()))
-	require.NoError(t, exec.Command("cp", "-a", original.WorkDir(), clone.WorkDir()).Run())
+	copyAgent(t, original, clone)
 	require.NoError(t, clone.Replace())
 	w.Must("resume", job)
 	awaitOutput(w.World, "perigee volume reattach "+v.ID+" --host", "status", job)
@@ -141,6 +146,31 @@ func TestVolumes_FollowAMachineToItsNewID_AndACloneOnlyByChoice(t *testing.T) {
 	w.Must("volume", "reattach", "--yes", v.ID, "--host", w.onlyVolume().Copies[0])
 	awaitOutput(w.World, "starts v1 v1 v1 .", "logs", job+"/0")
 	require.NotEqual(t, v.Host, w.onlyVolume().Host)
+}
+
+func TestVolumes_WaitForAChoiceIfACloneKeepsTheHostName(t *testing.T) {
+	e2e.RequireRealMesos(t)
+	t.Parallel()
+	twin := mesostest.AgentOptions{Resources: mesostest.DefaultResources + ";ports:[31000-31009]",
+		Flags: []string{"--hostname=localhost"}}
+	w := beginVolumes(t, e2e.StartCluster(t, "twins", mesostest.Options{Agents: []mesostest.AgentOptions{twin, twin}}))
+	job := w.JobName("db")
+	w.deployVersion("v1")
+	w.Must("pause", job)
+	w.Await(job, "its task has ended", func() bool { return w.onlyVolume().Task == "" })
+	v, original, clone := w.onlyVolume(), w.Cluster.Real.Agents[0], w.Cluster.Real.Agents[1]
+	if _, err := os.Stat(filepath.Join(original.WorkDir(), "volumes/roles/perigee", v.ID)); err != nil {
+		original, clone = clone, original
+	}
+	copyAgent(t, original, clone)
+	require.NoError(t, w.Cluster.Real.RestartMaster())
+	require.NoError(t, clone.Reboot())
+	w.Must("resume", job)
+	awaitOutput(w.World, "perigee volume reattach "+v.ID+" --host", "status", job)
+	require.Empty(t, w.onlyVolume().Task)
+
+	w.Must("volume", "reattach", "--yes", v.ID)
+	awaitOutput(w.World, "starts v1 v1 .", "logs", job+"/0")
 }
 
 // Without cgroups, Mesos does not find a process that has left the session of a killed executor.
@@ -170,7 +200,7 @@ restart: {min: 1s, max: 1s}
 	}
 	daemon := pid("daemon")
 	require.NoError(t, syscall.Kill(pid("executor"), syscall.SIGKILL))
-	awaitOutput(w.World, strconv.Itoa(daemon)+" (sleep)", "status", job)
+	awaitOutput(w.World, strconv.Itoa(daemon)+" (sleep)", "explain", job)
 	require.NoError(t, syscall.Kill(daemon, syscall.SIGKILL))
 	awaitOutput(w.World, "second", "logs", job+"/0")
 }

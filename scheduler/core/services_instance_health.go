@@ -45,7 +45,7 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 	default:
 		timing.ObservedSince = s.since()
 		timing.QueuedAt = s.placeFreedAt(t)
-		timing.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t)
+		timing.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t) || s.awaitsDecision(t)
 	}
 	return service.HealthOf(t.rec, s.routeOf(t), timing)
 }

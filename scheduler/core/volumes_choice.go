@@ -139,6 +139,13 @@ func (vs *volumes) decisionWait(v *volume, cl *class) string {
 	return ""
 }
 
+// awaitsDecision reports whether a pending task does not start by itself, so that a deploy need not wait for it.
+func (s *state) awaitsDecision(t *task) bool {
+	return slices.ContainsFunc(s.storage.byJob[t.rec.Job].attached(t.rec.Instance), func(v *volume) bool {
+		return t.class.hasVolume(v.rec.Name) && (v.wouldRefuse(t.class) || v.rec.AwaitsChoice())
+	})
+}
+
 // hasChangedAddress reports whether the ID of a volume's agent is in use on another machine. Its offers may arrive before
 // the list that shows that.
 func (s *state) hasChangedAddress(v *volume) bool {

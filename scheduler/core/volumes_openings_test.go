@@ -23,7 +23,7 @@ func (c *storageCluster) refuseFirst(last api.VolumeOpening) {
 	c.end(c.agent(v.Agent), v.Task, MesosFailed)
 	*c.waiting[0].(Update).Report = api.Report{Phase: api.PhaseEnd,
 		UnknownOpenings: map[string]api.VolumeOpening{v.Id: last}}
-	c.run(60)
+	c.play()
 }
 
 func TestVolumes_TasksMayFollowEachOpeningThatWasLaunched(t *testing.T) {
@@ -71,5 +71,18 @@ func TestVolumes_AnUnknownOpeningWaitsForAUser(t *testing.T) {
 	c.must(AcceptVolume{ID: id})
 	c.requireVolumes(firstInUse)
 	require.True(t, c.mayFollow(unknown))
+	require.Empty(t, c.volumes()[0].Trouble())
+}
+
+func TestVolumes_TheSpecOfAnUnknownOpeningStartsAtOnce(t *testing.T) {
+	c := withDatabase(t, 1)
+	c.must(c.database(1, 2, dataVolume))
+	newer := api.VolumeOpening{Digest: c.attachedFirst().Opening.Digest, Deploy: 7}
+	c.must(c.database(1, 1, dataVolume))
+	c.refuseFirst(newer)
+	c.run(1)
+	c.submit(c.database(1, 2, dataVolume))
+	c.run(5)
+	c.requireVolumes("0 data ready 10GiB 2.01 CPUs in use")
 	require.Empty(t, c.volumes()[0].Trouble())
 }
