@@ -20,6 +20,7 @@ import (
 // keepRules each take one kind of fact from the replaced journal.
 var keepRules = []func(*keeper){
 	keepRevokedTokens,
+	keepSignOuts,
 	keepRemovedGrants,
 	keepRemovedSigningKeys,
 	keepStageUsers,
