@@ -167,6 +167,10 @@ func (a *auditor) checkVolumeOps() {
 	a.core.storage.add(&record.Volume{Id: "v2", Job: database, Name: "data", State: volumeReady, Abandoned: true,
 		Orphaned: "abandoned"})
 	a.audited(ReattachVolume{ID: "v2"})
+	a.core.storage.add(&record.Volume{Id: "v3", Job: database, Instance: 1, Name: "data", State: volumeReady,
+		Openings: &record.VolumeOpenings{Unknown: &record.VolumeOpening{Digest: "d", Deploy: 7}}})
+	_, change = a.audited(AcceptVolume{ID: "v3"})
+	require.Regexp(a.t, `opened by the unknown deploy 7"} .*: [a-z]+"}$`, change)
 	_, change = a.audited(ExecVolume{ID: "v2", Command: []string{"rm", "a b"}, Reason: "repair",
 		Job: a.put(`{"job":"` + database + `","kind":"batch","user":"db","volumes":[` + dataVolume + `]}`).Job})
 	require.Equal(a.t, `{} {"command":"rm 'a b'","reason":"repair","user":"db"}`, change)
