@@ -41,11 +41,15 @@ func (s *inviter) invite(ctx context.Context, i execstream.Invitation) error {
 	if s.Scheduler.View().Leads {
 		return s.sendInvitation(i)
 	}
+	return s.postToLeader(ctx, invitationsPath, invitationQuery(i))
+}
+
+func invitationQuery(i execstream.Invitation) url.Values {
 	query := url.Values{"task": {i.Task}, "scheduler": {i.Scheduler}, "ticket": {i.Ticket}}
 	if i.Files {
 		query.Set("files", "true")
 	}
-	return s.postToLeader(ctx, invitationsPath, query)
+	return query
 }
 
 // sendInvitation signs an invitation and passes it to Mesos.

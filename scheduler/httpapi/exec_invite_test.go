@@ -58,8 +58,8 @@ func testExec_LeaderChecksInvitations(t *testing.T) {
 		{"http://other.example", false, false, "is not a scheduler of this cluster"},
 	} {
 		url, standby := startInviter(t, c.noExec)
-		err := standby.forwardInvitation(t.Context(), url,
-			execstream.Invitation{Task: "t", Scheduler: c.scheduler, Files: c.files})
+		query := invitationQuery(execstream.Invitation{Task: "t", Scheduler: c.scheduler, Files: c.files})
+		err := standby.postToPeer(t.Context(), url+invitationsPath+"?"+query.Encode())
 		require.ErrorContains(t, err, c.want)
 	}
 }

@@ -97,7 +97,7 @@ func (i *Issuer) serveUserInfo(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	claims, ok := i.userInfo[strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")]
-	if !ok {
+	if !ok && !i.Down.Load() {
 		http.Error(w, "invalid_token", http.StatusUnauthorized)
 		return
 	}
