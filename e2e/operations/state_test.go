@@ -154,7 +154,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 	require.Equal(t, 5, rejected.Code, rejected.Stderr)
 	require.Contains(t, rejected.Stderr, "--replace")
 	var plan outlook
-	for missed := 0; missed == 0; missed = plan.Outlook.Crons[0].Missed { // until an instant counts as missed
+	for len(plan.Outlook.Crons) == 0 || plan.Outlook.Crons[0].Missed == 0 { // until an instant counts as missed
 		require.NoError(t, ctx.Err())
 		plan = outlook{}
 		require.NoError(t, json.Unmarshal([]byte(w.Must(append(restore, "--replace", "--plan")...)), &plan))
