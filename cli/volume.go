@@ -251,8 +251,8 @@ func acceptVolumeCommand(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use: "accept VOLUME", Short: "Let the job's spec start on a volume that an unknown deploy has opened",
-		Long: "After a restore, a volume may have the data of a deploy that the scheduler no longer knows, and only that " +
-			"deploy's spec starts on it. This lets other specs start on all volumes of the instance.",
+		Long: "After a restore, a volume may have the data of a deploy that the scheduler no longer knows, and only " +
+			"that deploy's spec starts on it. This lets other specs start on all volumes of the instance.",
 		Args: cobra.ExactArgs(1),
 		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
 			question := fmt.Sprintf("Start the job's spec on %s, although deploy %d may have changed the data?",

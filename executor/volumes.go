@@ -23,7 +23,7 @@ import (
 // volumeLockInterval is how often the executor retries a volume's lock. A blocking flock(2) could not be canceled.
 const volumeLockInterval = 200 * time.Millisecond
 
-// volumeWaitReportInterval limits the updates about the processes that a task waits for, since a daemon may keep forking.
+// volumeWaitReportInterval limits the updates about awaited processes, since a daemon may keep forking.
 const volumeWaitReportInterval = 10 * time.Second
 
 // persistentVolume is an open volume of a task.

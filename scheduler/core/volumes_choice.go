@@ -31,8 +31,8 @@ func (a address) ip() string {
 
 func (v *volume) address() address { return address{v.rec.Host, v.rec.AgentUrl} }
 
-// isOnMachine reports whether a sighting is on the volume's own machine. The ID of its agent proves nothing: a reboot may
-// change it, and a clone may keep it.
+// isOnMachine reports whether a sighting is on the volume's own machine. The ID of its agent proves nothing: a reboot
+// may change it, and a clone may keep it.
 func (v *volume) isOnMachine(seen sighting) bool { return v.address().isSameMachine(seen.address) }
 
 // locate returns the sighting that is the volume itself, if there is one, and those on other machines.
@@ -146,8 +146,8 @@ func (s *state) awaitsDecision(t *task) bool {
 	})
 }
 
-// hasChangedAddress reports whether the ID of a volume's agent is in use on another machine. Its offers may arrive before
-// the list that shows that.
+// hasChangedAddress reports whether the ID of a volume's agent is in use on another machine. Its offers may arrive
+// before the list that shows that.
 func (s *state) hasChangedAddress(v *volume) bool {
 	now := address{s.placer.HostOf(v.rec.Agent), s.placer.URLOf(v.rec.Agent)}
 	return now.host != "" && !v.address().isSameMachine(now)
