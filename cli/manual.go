@@ -29,7 +29,7 @@ var manualPages = map[string][]string{
 	"docs/operators/install.md#check-an-installation":  {"doctor"},
 	"docs/operators/maintenance.md":                    {"agent"},
 	"docs/operators/operations.md":                     {"scheduler", "state", "profile"},
-	"docs/operators/teams.md":                          {"quota"},
+	"docs/operators/teams.md":                          {"quota", "user"},
 
 	"docs/reference/events.md":    {"event"},
 	"docs/reference/job-files.md": {"validate", "schema"},

@@ -66,6 +66,8 @@ var missingVerbs = map[string]string{
 	"identity": "list create remove",
 	// A cluster has exactly one, and status shows it.
 	"state": "list show remove",
+	// A stage gets one with its first job, for good, and the list has every field.
+	"user": "show create remove",
 	// Your registry stores images.
 	"image": "list show create remove",
 }

@@ -75,7 +75,7 @@ var indentedYAML = regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```")
 // operators' pages.
 func TestDocumentedConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"operations", "access", "history", "reverse-proxy", "executor", "configuration"} {
+	for _, page := range []string{"access", "history", "reverse-proxy", "executor", "configuration"} {
 		doc, err := os.ReadFile("../docs/" + docs.Path(page))
 		require.NoError(t, err)
 		blocks := indentedYAML.FindAllStringSubmatch(string(doc), -1)

@@ -84,7 +84,8 @@ func (t *task) markProcesses() (err error) {
 	}
 	first := &t.volumes[0]
 	mark := first.Mark()
-	if first.unmark, err = mark.Set(); err != nil { // the agent has a hard limit
+	first.unmark, err = mark.Set()
+	if err != nil { // the agent has a hard limit
 		log.Printf("only the lock keeps the next task off this one's volumes: %v", err)
 		return nil
 	}

@@ -70,7 +70,8 @@ func (f *failover) RoundTrip(r *http.Request) (*http.Response, error) {
 func moveRequest(r *http.Request, address string, isRepeated bool) (moved *http.Request, err error) {
 	moved = r.Clone(r.Context())
 	moved.Host = ""
-	if moved.URL, err = url.Parse(address); err != nil {
+	moved.URL, err = url.Parse(address)
+	if err != nil {
 		return nil, err
 	}
 	if isRepeated && r.GetBody != nil {

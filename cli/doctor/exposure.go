@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/auth/exposure"
+	"github.com/perigee-sched/perigee/scheduler/exposure"
 	"github.com/perigee-sched/perigee/scheduler/store/storage"
 )
 

@@ -30,6 +30,7 @@ var mayImport = map[string][]string{
 	"scheduler/auth":   {"scheduler/record"},
 	"scheduler/tasks":  {"scheduler/record"},
 
+	"scheduler/exposure":  {"config", "scheduler/record"},
 	"scheduler/freshness": {"scheduler/store/lease"},
 	"scheduler/autoscale": aboveEngine("scheduler/discovery/directory", "scheduler/tasks/usage"),
 	"scheduler/events":    aboveEngine(),
@@ -39,7 +40,8 @@ var mayImport = map[string][]string{
 	"scheduler/problemscan": aboveEngine("scheduler/query/attention", "scheduler/store/lease"),
 	"scheduler/tokenuse":    aboveEngine(),
 	"scheduler/verify":      aboveEngine("scheduler/discovery/directory", "config"),
-	"scheduler/store":       aboveEngine("scheduler/mesos", "config", "scheduler/tasks/usage/rollup"),
+	"scheduler/store": aboveEngine("scheduler/mesos", "config", "scheduler/tasks/usage/rollup",
+		"scheduler/exposure"),
 	"scheduler/frontends": aboveEngine("scheduler/verify/resolve", "config", "migrate", "executor/process",
 		"scheduler/discovery", "scheduler/freshness"),
 	"scheduler/httpapi": aboveEngine("scheduler/auth/secrets", "scheduler/discovery", "scheduler/events/cloudevent",
@@ -71,7 +73,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 		"scheduler/store/history", "scheduler/events/eventlog", "scheduler/events/webhook", "scheduler/events/firehose",
 		"scheduler/frontends/repository", "scheduler/frontends/marathon", "scheduler/verify/resolve",
 		"scheduler/autoscale", "scheduler/verify/sources", "scheduler/query/attention", "scheduler/problemscan",
-		"scheduler/tokenuse",
+		"scheduler/tokenuse", "scheduler/query/unixusers",
 	}},
 	{[]string{"devcluster"}, []string{".", "cli", "scheduler/sim", "e2e", "packaging"}},
 	{

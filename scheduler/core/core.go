@@ -284,7 +284,7 @@ func (c *Core) reconcileDirty() {
 			c.trace.job(j, Reconciling)
 			switch j.kind() {
 			case api.KindService:
-				c.replaceEarlierUser(j)
+				c.users.replaceEarlierUser(j)
 				c.deploys.advanceBefore(j)
 				c.applyAutoscale(j)
 				if c.rosters.prepare(j) {

@@ -154,9 +154,9 @@ func (l *loader) add(key string, m Record) {
 		c.quotas.records[m.Team] = m
 		c.quotas.apply(m.Team, m)
 	case *record.StageUser:
-		c.users.byStage[m.Stage] = m
+		c.stageUsers.byStage[m.Stage] = m
 	case *record.SkippedUsers:
-		c.users.skipped = m.Count
+		c.stageUsers.skipped = m.Count
 	case *record.Repository:
 		c.loadRepository(m)
 	case *record.Secret:
@@ -419,7 +419,7 @@ func newCore(cfg Config) *Core {
 	c := &Core{state: state{cfg: cfg, ledger: ledger{step: loadStep}, jobByKey: map[string]*job{},
 		taskByID: map[string]*task{},
 		stops:    map[api.Work]*record.Stop{}, budgets: map[BudgetKey]*placement.Budget{}, dependents: dependents{},
-		users:        stageUsers{byStage: map[string]*record.StageUser{}},
+		stageUsers:   stageUsers{byStage: map[string]*record.StageUser{}},
 		secretByName: map[string]*record.Secret{}}}
 	s := &c.state
 	s.quarantined, s.storage = newQuarantineSet(), newStorage()
@@ -466,6 +466,7 @@ func newCore(cfg Config) *Core {
 	s.placer.Headroom = placement.NeedsOf(OneOffSpec("")).Plus(cfg.Overhead)
 	s.placer.ProductionStages = s.cfg.Production
 	c.secrets = secrets{s}
+	c.users = users{s}
 	c.identities = identities{state: s, grants: map[string]*record.JobGrants{}}
 	c.admission = admission{state: s, pools: &c.pools, rollouts: &c.rollouts}
 	c.jobs = jobs{
@@ -479,7 +480,7 @@ func newCore(cfg Config) *Core {
 	}
 	c.deploys = deploys{
 		state: s, admission: &c.admission, secrets: &c.secrets, jobs: &c.jobs, rollouts: &c.rollouts, runs: &c.runs,
-		tasks: &c.tasks, offers: &c.offers, retention: &c.retention, rosters: &c.rosters,
+		tasks: &c.tasks, offers: &c.offers, retention: &c.retention, rosters: &c.rosters, users: &c.users,
 	}
 	c.oneOffs = oneOffs{state: s, holds: &c.holds, volumes: &c.volumes, deploys: &c.deploys}
 	c.groups = groups{state: s, quotas: &c.quotas, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
@@ -497,7 +498,8 @@ func newCore(cfg Config) *Core {
 		state: s, maxPerTeam: cfg.WebhooksPerTeam, maxTotal: cfg.MaxWebhooks, byID: map[string]*webhook{},
 	}
 	c.tokens = tokens{ledger: &s.ledger, byID: map[string]*record.Token{}, signOuts: map[string]*record.SignOut{}}
-	c.requests = requests{state: s, quarantines: &c.quarantines, retention: &c.retention, tasks: &c.tasks,
+	c.requests = requests{state: s, users: &c.users,
+		quarantines: &c.quarantines, retention: &c.retention, tasks: &c.tasks,
 		runs: &c.runs, workflows: &c.workflows, pools: &c.pools, services: &c.services, rollouts: &c.rollouts,
 		holds: &c.holds, stops: &c.stops, quotas: &c.quotas, secrets: &c.secrets, jobs: &c.jobs, deploys: &c.deploys,
 		groups: &c.groups, webhooks: &c.webhooks, tokens: &c.tokens, volumes: &c.volumes, identities: &c.identities,

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -123,6 +124,10 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 	e, change = a.audited(ReleaseQuarantine{Owner{api.QuarantineRepository, "shop"}})
 	require.Equal(t, "repository shop", e.Object)
 	require.Equal(t, ` {"quarantined":false}`, change)
+
+	a.core.cfg.UserIDs = admit.IDRange{First: 70000, Last: 99999}
+	e, _ = a.audited(SwitchUsers{Stages: []string{"web/prod"}})
+	require.Equal(t, "web/prod", e.Object)
 
 	for _, op := range operations(t) {
 		switch op {

@@ -47,9 +47,12 @@ import (
 //	Sealed         secrets
 //	SealedSigning  secrets identities
 //	Secret         secrets
+//	SignOut        tokens
 //	SigningKeys    identities
+//	SkippedUsers   users
+//	StageUser      users
 //	Stop           stops Core
-//	Task           retention offers tasks runs services holds secrets deploys master quarantines Core
+//	Task           retention offers tasks runs services holds secrets users deploys master quarantines Core
 //	Token          tokens
 //	Unrepaired     retention runs quarantines
 //	Upstreams      balancers
@@ -98,7 +101,8 @@ type state struct {
 
 	stops   map[api.Work]*record.Stop
 	budgets map[BudgetKey]*placement.Budget
-	users   stageUsers
+	// stageUsers has the Unix users of teams and stages.
+	stageUsers stageUsers
 	// signingKeys has the public keys of workload identity; nil before the first.
 	signingKeys *record.SigningKeys
 	// secretByName has the stored secrets, without their values.
@@ -319,6 +323,9 @@ type volumes struct {
 // secrets keeps the versions of stored secrets, and knows which jobs use them.
 type secrets struct{ *state }
 
+// users gives teams and stages their own Unix users.
+type users struct{ *state }
+
 // identities keeps the keys that sign tasks' identity tokens, and the roles of jobs in the API.
 type identities struct {
 	*state
@@ -351,6 +358,7 @@ type deploys struct {
 	*state
 	admission *admission
 	secrets   *secrets
+	users     *users
 	rosters   *rosters
 	jobs      *jobs
 	rollouts  *rollouts
@@ -448,6 +456,7 @@ type requests struct {
 	quotas      *quotas
 	volumes     *volumes
 	secrets     *secrets
+	users       *users
 	identities  *identities
 	jobs        *jobs
 	deploys     *deploys
@@ -484,6 +493,7 @@ type Core struct {
 	quotas      quotas
 	volumes     volumes
 	secrets     secrets
+	users       users
 	identities  identities
 	admission   admission
 	jobs        jobs

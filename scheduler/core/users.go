@@ -29,52 +29,53 @@ func (op SwitchUsers) subject(*requests) subject {
 	return subject{object: truncateAudit(strings.Join(op.Stages, " "))}
 }
 
-func (op SwitchUsers) apply(rq *requests) (Result, *Error) { return rq.switchUsers(op.Stages) }
+func (op SwitchUsers) apply(rq *requests) (Result, *Error) { return rq.users.switchUsers(op.Stages) }
 
-func (s *state) switchUsers(stages []string) (Result, *Error) {
-	if !s.cfg.GivesUsers() {
+func (us *users) switchUsers(stages []string) (Result, *Error) {
+	if !us.cfg.GivesUsers() {
 		return Result{}, conflict("this cluster gives no users to teams: that needs mesos.user to be root, and " +
 			"defaults.user to be unset")
 	}
 	jobsOf := map[string][]*job{}
-	for _, key := range sortedKeys(s.jobByKey) {
+	for _, key := range sortedKeys(us.jobByKey) {
 		stage := api.JobKey(key).Scope()
-		jobsOf[stage] = append(jobsOf[stage], s.jobByKey[key])
+		jobsOf[stage] = append(jobsOf[stage], us.jobByKey[key])
 	}
-	var users []*record.StageUser
+	var given []*record.StageUser
 	for _, stage := range slices.Compact(slices.Sorted(slices.Values(stages))) {
-		if s.users.byStage[stage] != nil {
+		if us.stageUsers.byStage[stage] != nil {
 			continue
 		}
-		user := &record.StageUser{Stage: stage, SwitchedAt: s.now}
-		if err := s.checkSwitch(user, jobsOf[stage]); err != nil {
+		user := &record.StageUser{Stage: stage, SwitchedAt: us.now}
+		if err := us.checkSwitch(user, jobsOf[stage]); err != nil {
 			return Result{}, err
 		}
-		var ok bool
-		if user.Id, ok = s.nextUserID(users...); !ok {
-			return Result{}, ErrorOf(s.cfg.OutOfUserIDs(stage))
+		id, ok := us.nextUserID(given...)
+		if !ok {
+			return Result{}, ErrorOf(us.cfg.OutOfUserIDs(stage))
 		}
-		users = append(users, user)
+		user.Id = id
+		given = append(given, user)
 	}
-	for _, user := range users {
-		s.putStageUser(user)
+	for _, user := range given {
+		us.putStageUser(user)
 		for _, j := range jobsOf[user.Stage] {
-			s.applyStageUser(j)
-			s.timers.add(timer{at: s.now, kind: timerTouch, job: j}) // timers have a budget in each step
+			us.applyStageUser(j)
+			us.timers.add(timer{at: us.now, kind: timerTouch, job: j}) // timers have a budget in each step
 		}
 	}
-	return Result{Changed: len(users) > 0}, nil
+	return Result{Changed: len(given) > 0}, nil
 }
 
 // checkSwitch rejects a switch after which a job could no longer be deployed as it is.
-func (s *state) checkSwitch(user *record.StageUser, jobs []*job) *Error {
+func (us *users) checkSwitch(user *record.StageUser, jobs []*job) *Error {
 	if len(jobs) == 0 {
 		return &Error{Kind: NotFound, Detail: user.Stage + " has no jobs: it gets its own user with its first one"}
 	}
 	for _, j := range jobs {
 		spec := j.requested().class.unit.Spec
-		isUngranted := s.cfg.UserOf(spec, j.rec.Workflow, user).Origin == admit.UserUngranted
-		if isUngranted && s.cfg.RestrictsUsers() && spec.Kind != api.KindWorkflow && !j.rec.Removing {
+		isUngranted := us.cfg.UserOf(spec, j.rec.Workflow, user).Origin == admit.UserUngranted
+		if isUngranted && us.cfg.RestrictsUsers() && spec.Kind != api.KindWorkflow && !j.rec.Removing {
 			return conflict("%s names the user %s without a grant: deploy it without `user`, or add %s to "+
 				"jobs.granted_users; no stage was switched", j.rec.Key, spec.User, api.UserGrant(spec))
 		}
@@ -88,31 +89,31 @@ func (s *state) nextUserID(pending ...*record.StageUser) (uint32, bool) {
 		return s.cfg.NextUserID(slices.Values([]uint32{pending[len(pending)-1].Id}), 0)
 	}
 	return s.cfg.NextUserID(func(yield func(uint32) bool) {
-		for _, user := range s.users.byStage {
+		for _, user := range s.stageUsers.byStage {
 			if !yield(user.Id) {
 				return
 			}
 		}
-	}, s.users.skipped)
+	}, s.stageUsers.skipped)
 }
 
-func (s *state) putStageUser(user *record.StageUser) {
-	s.users.byStage[user.Stage] = user
-	s.put(record.StageUserKey(user.Stage), user)
-	if s.users.skipped > 0 {
-		s.users.skipped = 0
-		s.delete(record.KeySkippedUsers)
+func (us *users) putStageUser(user *record.StageUser) {
+	us.stageUsers.byStage[user.Stage] = user
+	us.put(record.StageUserKey(user.Stage), user)
+	if us.stageUsers.skipped > 0 {
+		us.stageUsers.skipped = 0
+		us.delete(record.KeySkippedUsers)
 	}
 }
 
 // giveUserToNewStage gives a user to the stage of a job that is about to be created, if that is its first.
-func (s *state) giveUserToNewStage(job string) {
+func (us *users) giveUserToNewStage(job string) {
 	stage := api.JobKey(job).Scope()
-	if !s.cfg.GivesUsers() || s.users.byStage[stage] != nil || s.hasJobs(stage) {
+	if !us.cfg.GivesUsers() || us.stageUsers.byStage[stage] != nil || us.hasJobs(stage) {
 		return
 	}
-	if id, ok := s.nextUserID(); ok { // only a verification of a volume is not admitted, and it runs no code
-		s.putStageUser(&record.StageUser{Stage: stage, Id: id})
+	if id, ok := us.nextUserID(); ok { // only a verification of a volume is not admitted, and it runs no code
+		us.putStageUser(&record.StageUser{Stage: stage, Id: id})
 	}
 }
 
@@ -137,7 +138,7 @@ func (s *state) hasJobs(scope string) bool {
 
 // unixUserOf returns the user of a job's tasks with a spec.
 func (s *state) unixUserOf(spec *api.Spec, workflow string) admit.JobUser {
-	return s.cfg.UserOf(spec, workflow, s.users.byStage[api.JobKey(spec.Job).Scope()])
+	return s.cfg.UserOf(spec, workflow, s.stageUsers.byStage[api.JobKey(spec.Job).Scope()])
 }
 
 // setUser decides the user of the tasks that a class launches from now on.
@@ -145,13 +146,13 @@ func (s *state) setUser(cl *class) {
 	user := s.unixUserOf(cl.unit.Spec, cl.job.rec.Workflow)
 	cl.spec.User, cl.specJSON, cl.stageUser = user.Name, nil, nil
 	if user.Origin == admit.UserOfStage {
-		cl.stageUser = new(s.users.byStage[api.JobKey(cl.job.rec.Key).Scope()].Account())
+		cl.stageUser = new(s.stageUsers.byStage[api.JobKey(cl.job.rec.Key).Scope()].Account())
 	}
 }
 
 // applyStageUser updates a job after its stage's user was loaded or given.
 func (s *state) applyStageUser(j *job) {
-	user := s.users.byStage[api.JobKey(j.rec.Key).Scope()]
+	user := s.stageUsers.byStage[api.JobKey(j.rec.Key).Scope()]
 	if user == nil {
 		return
 	}
@@ -162,7 +163,7 @@ func (s *state) applyStageUser(j *job) {
 }
 
 // replaceEarlierUser restarts the instances of a service that were launched before its stage was switched.
-func (s *state) replaceEarlierUser(j *job) {
+func (us *users) replaceEarlierUser(j *job) {
 	switchedAt := j.userSwitchedAt
 	if switchedAt == 0 {
 		return
@@ -172,8 +173,8 @@ func (s *state) replaceEarlierUser(j *job) {
 		for _, t := range slices.Concat(slot.live, slot.presumedLost) {
 			hasEarlierUser := t.launched() && t.rec.LaunchedAt <= switchedAt && t.class.stageUser != nil
 			if hasEarlierUser && !t.rec.MustRestart && !t.stopping() {
-				s.markForRestart(t)
-				s.emitTask(t, "task.restart_asked", "its stage was switched to the user "+t.class.stageUser.Name, "")
+				us.markForRestart(t)
+				us.emitTask(t, "task.restart_asked", "its stage was switched to the user "+t.class.stageUser.Name, "")
 			}
 		}
 	}
@@ -181,7 +182,7 @@ func (s *state) replaceEarlierUser(j *job) {
 
 // The methods below implement admit.Cluster.
 
-func (a *admission) StageUser(stage string) *record.StageUser { return a.users.byStage[stage] }
+func (a *admission) StageUser(stage string) *record.StageUser { return a.stageUsers.byStage[stage] }
 func (a *admission) HasJobs(scope string) bool                { return a.hasJobs(scope) }
 func (a *admission) NextUserID() (uint32, bool)               { return a.nextUserID() }
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
-	"github.com/perigee-sched/perigee/scheduler/auth/exposure"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/exposure"
 	"github.com/perigee-sched/perigee/scheduler/store/storage"
 )
 

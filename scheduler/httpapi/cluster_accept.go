@@ -11,16 +11,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
+// acceptJournalID is the ID of the operation.
 const acceptJournalID = "accept-journal"
-
-func (r routes) addAcceptJournal(schedulers schedulerHandlers) {
-	handle(r, operation{id: acceptJournalID, route: "POST /v1/state/accept",
-		summary: "Continue from a journal that has lost entries",
-		description: "Ends the refusal that `older_journal` of a scheduler describes. The cluster continues as after " +
-			"a restore of the journal: later changes are lost, and tasks that it does not know are killed. If no " +
-			"scheduler refuses the journal, the status is 409.",
-		perm: admin(ofCluster)}, schedulers.acceptJournal)
-}
 
 func (s schedulerHandlers) acceptJournal(ctx context.Context, _ *struct{}) (*opResponse[api.AcceptedJournal], error) {
 	in := writeRequestOf(ctx)
@@ -54,9 +46,4 @@ func (s *relay) acceptsHere(r *http.Request) bool {
 	}
 	status := s.Scheduler.Status()
 	return status.OlderJournal != nil && status.OlderJournal.Elected == status.Address
-}
-
-// PeerStatus requests the status of another scheduler of this cluster.
-func (s *Server) PeerStatus(ctx context.Context, address string) (*api.Scheduler, error) {
-	return s.monitor.Status(ctx, address)
 }

@@ -250,7 +250,12 @@ func (r routes) cluster() {
 				"can make it. It ends with a checksum, so `perigee state inspect` detects a broken download.",
 			perm: admin(ofCluster), content: octets, servedBy: readRouting{pinnedWithoutLeader: true}},
 		backupHandlers{r.handlerDeps, make(chan struct{}, maxBackups)}.backupState)
-	r.addAcceptJournal(schedulers)
+	handle(r, operation{id: "accept-journal", route: "POST /v1/state/accept",
+		summary: "Continue from a journal that has lost entries",
+		description: "Ends the refusal that `older_journal` of a scheduler describes. The cluster continues as after " +
+			"a restore of the journal: later changes are lost, and tasks that it does not know are killed. If no " +
+			"scheduler refuses the journal, the status is 409.",
+		perm: admin(ofCluster)}, schedulers.acceptJournal)
 	handle(r, operation{id: "get-profile", route: "GET /v1/profiles/{kind}",
 		summary:     "Take a CPU or memory profile of this scheduler",
 		description: "Returns a file for `go tool pprof` or `go tool trace`. A standby profiles itself.",

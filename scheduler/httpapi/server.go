@@ -37,6 +37,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -219,3 +220,8 @@ func (s *Server) TokenUses() *tokenuse.Saver { return s.uses.saver }
 
 // Sources returns the checker of images and artifacts that the API asks. The caller runs it.
 func (s *Server) Sources() *sources.Checker { return s.sources }
+
+// PeerStatus requests the status of another scheduler of this cluster.
+func (s *Server) PeerStatus(ctx context.Context, address string) (*api.Scheduler, error) {
+	return s.monitor.Status(ctx, address)
+}

@@ -22,7 +22,8 @@ func PeekIncarnation(ctx context.Context, address, cluster string) (incarnation 
 	case *sqliteFile:
 		// Unlike a read-only connection, this one removes the files of its write-ahead log when it is closed.
 		name := url.URL{Scheme: "file", Path: d.path, RawQuery: "mode=rw"}
-		if s.read, err = sql.Open("sqlite", name.String()); err != nil {
+		s.read, err = sql.Open("sqlite", name.String())
+		if err != nil {
 			return ""
 		}
 	}

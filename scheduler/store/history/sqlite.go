@@ -86,7 +86,8 @@ func (f *sqliteFile) acquireLock() error {
 		return fmt.Errorf("open the history: %w", err)
 	}
 	defer file.Close()
-	if f.opened, err = file.Stat(); err != nil {
+	f.opened, err = file.Stat()
+	if err != nil {
 		lockfile.Release(lock)
 		return fmt.Errorf("open the history: %w", err)
 	}

@@ -56,7 +56,8 @@ func keep(backup, replaced *contents.State, inc core.Restoration) (*keeper, erro
 	if replaced == nil || !isSameCluster(replaced, backup) {
 		return k, nil
 	}
-	if k.replaced, err = replaced.Migrated(); err != nil {
+	k.replaced, err = replaced.Migrated()
+	if err != nil {
 		return k, nil // it is damaged, or of a newer release, which may be the reason for the restore
 	}
 	if continues(replaced, backup) {

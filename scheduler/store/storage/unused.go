@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/perigee-sched/perigee/scheduler/auth/exposure"
+	"github.com/perigee-sched/perigee/scheduler/exposure"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
