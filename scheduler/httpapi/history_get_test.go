@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,7 +17,7 @@ import (
 // historyProxy passes finished records to the history, once there is one.
 type historyProxy struct {
 	mu      sync.Mutex
-	history *history.History
+	history atomic.Pointer[history.History]
 	stopped bool
 	waiting []engine.Durable
 }
@@ -27,8 +28,8 @@ func (s *historyProxy) Record(d engine.Durable) {
 	switch {
 	case s.stopped:
 		s.waiting = append(s.waiting, d)
-	case s.history != nil:
-		s.history.Record(d)
+	case s.history.Load() != nil:
+		s.history.Load().Record(d)
 	}
 }
 
@@ -42,7 +43,7 @@ func (s *historyProxy) pause() (resume func()) {
 		defer s.mu.Unlock()
 		s.stopped = false
 		for _, d := range s.waiting {
-			s.history.Record(d)
+			s.history.Load().Record(d)
 		}
 	}
 }
@@ -52,12 +53,11 @@ func (s *historyProxy) Last() api.SeenEntry { return api.SeenEntry{} }
 func (s *historyProxy) Behind() bool { return false }
 
 func (s *historyProxy) Through() (uint64, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.history == nil {
+	h := s.history.Load() // without the lock, since Engine.Held calls this
+	if h == nil {
 		return 0, false
 	}
-	return s.history.Through()
+	return h.Through()
 }
 
 // withHistory gives a world a real history.
@@ -81,7 +81,7 @@ func withHistoryAt(w *world, path string) {
 	if held := w.engine.Held(); held.Incarnation != "" { // or else the engine has yet to load its journal
 		h.Record(held)
 	}
-	w.shelf.history = h
+	w.shelf.history.Store(h)
 	w.options.History = h
 }
 
