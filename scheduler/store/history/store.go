@@ -176,7 +176,8 @@ func (s *store) dropConn() {
 }
 
 const selectMark = `SELECT m.incarnation, coalesce(i.name, ''), m.through, m.event_index, m.event_ordinal, m.event_at,
-	coalesce(i.before_index, 0), coalesce(i.before_ordinal, 0), coalesce(i.leadership, '')
+	coalesce(i.before_index, 0), coalesce(i.before_ordinal, 0),
+	coalesce((SELECT value FROM meta WHERE name = 'leadership/' || i.name), '')
 	FROM mark m LEFT JOIN incarnations i ON i.n = m.incarnation`
 
 func scanMark(row *sql.Row) (m mark, err error) {

@@ -80,12 +80,15 @@ func (b *batch) addEntry(e queueEntry) error {
 	return b.saveLeadership(e.Journal().Last().Leadership)
 }
 
-// saveLeadership records which leadership wrote the entry at the mark.
+// saveLeadership records which leadership wrote the entry at the mark. The name includes the incarnation, since an
+// earlier release may begin another one, and would leave the value as it is.
 func (b *batch) saveLeadership(id string) error {
 	if id == b.mark.leadership {
 		return nil
 	}
-	if _, err := b.exec(`UPDATE incarnations SET leadership = ? WHERE n = ?`, id, b.mark.incarnation); err != nil {
+	_, err := b.exec(`INSERT INTO meta (name, value) VALUES (?, ?)
+		ON CONFLICT (name) DO UPDATE SET value = excluded.value`, "leadership/"+b.mark.name, id)
+	if err != nil {
 		return fmt.Errorf("update the history's mark: %w", err)
 	}
 	b.mark.leadership = id
