@@ -39,7 +39,8 @@ func (o *OlderJournal) Describe() string {
 	case o.Index >= m.Index:
 		has = "it was continued from an older copy"
 	}
-	return fmt.Sprintf("the journal is older than the cluster's state: %s, and lacks entry %d, which is in the %s of %s",
+	return fmt.Sprintf(
+		"the journal is older than the cluster's state: %s, and lacks entry %d, which is in the %s of %s",
 		has, m.Index, m.In, m.Scheduler)
 }
 

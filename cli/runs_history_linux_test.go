@@ -16,7 +16,8 @@ func testRunListWithoutTheHistory(t *testing.T) {
 	damaged := filepath.Join(t.TempDir(), "history.db")
 	require.NoError(t, os.WriteFile(damaged, []byte("this is not a database"), 0o600))
 	w := begin(t, func(c *config.Server) { c.History.URL = "sqlite://" + damaged })
-	w.must("deploy", w.jobFile("load", "job: JOB\nkind: batch\ncommand: ./load\nresources: {cpus: 0.1, memory: 64MiB}\n"))
+	const batch = "job: JOB\nkind: batch\ncommand: ./load\nresources: {cpus: 0.1, memory: 64MiB}\n"
+	w.must("deploy", w.jobFile("load", batch))
 	require.Contains(t, w.must("run", "list", "shop/test/load"), "Earlier ones are unknown, since the history is")
 	require.Contains(t, w.run("logs", "shop/test/load").stderr, "the history is unavailable")
 }

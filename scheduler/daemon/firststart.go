@@ -130,7 +130,7 @@ func (p *process) isUnconfirmed(v *engine.View) bool {
 // checkHistorySuccessor implements history.Options.CheckSuccessor.
 func (p *process) checkHistorySuccessor() error {
 	if p.isUnconfirmed(p.engine.View()) {
-		return errors.New("the history belongs to an earlier journal, and Mesos has not confirmed that its cluster is gone")
+		return errors.New("the history belongs to an earlier journal, and Mesos may still run its cluster")
 	}
 	return nil
 }

@@ -91,9 +91,8 @@ func engineMetrics(e *engine.Engine) []prometheus.Collector {
 		gauge("perigee_writable", "0 while this scheduler leads and can write nothing.", func() float64 {
 			return boolToFloat(e.Status().Stalled == "")
 		}),
-		gauge("perigee_journal_older", "1 while no scheduler leads because the journal has lost entries.", func() float64 {
-			return boolToFloat(e.Status().OlderJournal != nil)
-		}),
+		gauge("perigee_journal_older", "1 while no scheduler leads because the journal has lost entries.",
+			func() float64 { return boolToFloat(e.Status().OlderJournal != nil) }),
 		gauge("perigee_knows_leader", "1 while this scheduler knows who leads.", func() float64 {
 			return boolToFloat(e.Leader() != "")
 		}),

@@ -88,7 +88,10 @@ func (p *process) awaitStaleCause(cause staleness.Cause) {
 func (p *process) awaitStored() {
 	p.Helper()
 	index := p.status().Index
-	p.eventually("the history is complete", func() bool { h := p.history(); return h.Through >= index && h.Problem == "" })
+	p.eventually("the history is complete", func() bool {
+		h := p.history()
+		return h.Through >= index && h.Problem == ""
+	})
 }
 
 // pastDeployEvents returns the IDs of the history's events about successful deploys of a service.
@@ -143,7 +146,8 @@ func testOlderJournalInADirectory(t *testing.T) {
 	require.Contains(t, events[0], accepted.Incarnation+"-")
 	audit, err := p.Audit(t.Context(), api.HistoryFilter{})
 	require.NoError(t, err)
-	require.True(t, slices.ContainsFunc(audit.Items, func(e api.AuditEntry) bool { return e.Operation == "accept-journal" }))
+	isAcceptance := func(e api.AuditEntry) bool { return e.Operation == "accept-journal" }
+	require.True(t, slices.ContainsFunc(audit.Items, isAcceptance))
 
 	require.NoError(t, p.end())
 	p = s.start(withJournalIn(dir), withHistory("sqlite://"+filepath.Join(dir, "new.db")))

@@ -16,7 +16,7 @@ type History interface {
 	// Through returns the journal index up to which everything is stored permanently. If shared is true,
 	// all schedulers use one history, and the index holds for all of them.
 	Through() (index uint64, shared bool)
-	// Last returns the newest entry that is known to be stored, of any incarnation, or the zero value. It does not block.
+	// Last returns the newest entry known to be stored, of any incarnation, or the zero value. It does not block.
 	Last() api.SeenEntry
 	// Behind reports whether the history works, but has so much to write that large work should wait for it.
 	Behind() bool

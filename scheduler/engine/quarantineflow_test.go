@@ -88,7 +88,8 @@ func TestQuarantine_AllowsRemovalOfAWorkflow(t *testing.T) {
 		w.do(core.RemoveJob{Job: poisoned})
 		for key := range w.engine.View().Keys() {
 			remains := []string{
-				record.KeyCluster, record.KeyLeader, record.KeyLeaderships, record.PrefixRunGroup, record.PrefixUnrepaired,
+				record.KeyCluster, record.KeyLeader, record.KeyLeaderships,
+				record.PrefixRunGroup, record.PrefixUnrepaired,
 			}
 			require.Contains(w, remains, record.KindOf(key))
 		}

@@ -169,7 +169,7 @@ func (q *queue) trim(at journalPos) {
 	q.remove(n)
 }
 
-// dropSuperseded removes the entries of earlier incarnations, once another scheduler has begun to store the current one.
+// dropSuperseded removes the entries of earlier incarnations, once another scheduler has stored the current one.
 func (q *queue) dropSuperseded(stored string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -43,7 +43,8 @@ func Accept(a Acceptance) (entry *record.Entry, incarnation string, err error) {
 				a.Journal.Index, a.Journal.Cluster().GetIncarnation())
 		}
 	}
-	events = append(events, &record.Event{Type: "audit.write", At: a.At, Object: incarnation, Actor: a.By, Audit: a.Audit})
+	audit := &record.Event{Type: "audit.write", At: a.At, Object: incarnation, Actor: a.By, Audit: a.Audit}
+	events = append(events, audit)
 	entry = difference(a.Journal, next)
 	for _, e := range events {
 		encoded, err := proto.Marshal(e)

@@ -62,7 +62,7 @@ func (j *Journal) lead(ctx context.Context, apply journal.Applier) error {
 		return err
 	}
 	j.pos = journal.Position{Epoch: max(epoch, r.groups.Last().Epoch) + 1, Index: next}
-	// The lock keeps other writers out, and the first entry stores the epoch too. So a full disk must only stop appends.
+	// The lock keeps other writers out, and the first entry stores the epoch too. So a full disk stops only appends.
 	if err := writeEpoch(j.disk, j.dir, j.pos.Epoch); err != nil && !isDiskFull(err) {
 		return err
 	}
