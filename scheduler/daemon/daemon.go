@@ -281,7 +281,8 @@ func (p *process) open(ctx context.Context) error {
 		// A session can expire up to one ZooKeeper tick late.
 		FailoverTimeout: min(p.Config.Journal.SessionTimeout.Std()+5*time.Second, 30*time.Second),
 		TLS:             apiTLS, PeerTLS: peerTLS, Access: p.access(), Limits: p.limits(),
-		InitCode: cmp.Or(p.Config.Access.InitCode, rand.Text()),
+		IsUnconfirmed: func() bool { return p.isUnconfirmed(p.engine.View()) },
+		InitCode:      cmp.Or(p.Config.Access.InitCode, rand.Text()),
 	})
 	if err != nil {
 		return err

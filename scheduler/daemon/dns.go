@@ -18,7 +18,7 @@ func (p *process) metricsAndDNS() []Component {
 	s := nameserver.New(nameserver.Options{
 		Listen: p.Config.DNS.Listen, Domain: p.Config.DNS.Domain, TTL: p.Config.DNS.TTL.Std(),
 		Directory: directory.New(p.engine.View, directory.NewSpecs()), Ready: func() bool {
-			return p.engine.View().Loaded
+			return p.engine.View().Loaded && !p.api.Freshness().Unconfirmed
 		},
 		IsBehind: func() bool { return p.api.Freshness().State == freshness.Behind },
 		Marathon: p.marathonNames(), Log: p.Log.With("part", "dns"),

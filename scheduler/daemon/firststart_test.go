@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"errors"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -74,6 +75,10 @@ func testFirstStartMesosRespondsLater(t *testing.T) {
 	startWithoutMesos := func(dir string) {
 		p := s.launch(withJournalIn(dir), withoutMesos)
 		s.eventually("it leads", func() bool { return p.status().Role == api.RoleLeader })
+		resp, err := http.Get(p.Base() + "/v1/endpoints")
+		require.NoError(t, err)
+		resp.Body.Close()
+		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, "routers keep their backends")
 		require.NoError(t, p.end())
 	}
 	first, second := t.TempDir(), t.TempDir()

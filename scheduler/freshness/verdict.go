@@ -45,7 +45,12 @@ type Verdict struct {
 	ConfirmedAt time.Time
 	// Cause is why there is no leader; "" if there is one, or the cause is unknown.
 	Cause staleness.Cause
+	// Unconfirmed means that a new journal may stand in for a missing one. Routers must not take it for the truth.
+	Unconfirmed bool
 }
+
+// UnconfirmedReason describes a scheduler whose Verdict is Unconfirmed, as a predicate.
+const UnconfirmedReason = "has a new journal, and Mesos has not confirmed yet that the cluster is new too"
 
 // evidence is the input of one check.
 type evidence struct {

@@ -17,7 +17,7 @@ const signOutsPath = schedulerPath + "/sign-outs"
 var signOutRetries = retry.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
 
 // SignOut ends a session of the web interface on all schedulers. It waits out a failover.
-func (s *Server) SignOut(ctx context.Context, session string, keepFor time.Duration) error {
+func (s *peers) SignOut(ctx context.Context, session string, keepFor time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, s.FailoverTimeout)
 	defer cancel()
 	query := url.Values{"session": {session}, "keep_for": {keepFor.String()}}

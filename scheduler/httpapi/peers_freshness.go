@@ -55,6 +55,11 @@ func (s *relay) routeByFreshness(next http.Handler) http.Handler {
 			next.ServeHTTP(rw, r)
 			return
 		}
+		if op.servedBy.isFeed && s.Freshness().Unconfirmed {
+			newProblem(http.StatusServiceUnavailable, "this scheduler %s", freshness.UnconfirmedReason).
+				withKind("unavailable").retryAfter(1).write(w)
+			return
+		}
 		if !isWebSocket(r) { // a command must not be killed for this
 			w.rerouted = streams
 		}

@@ -71,12 +71,14 @@ func (r routes) jobs() {
 	read(r, operation{id: "get-endpoints", route: "GET " + jobPath + "/endpoints",
 		summary:     "List the instances of a service that serve",
 		description: "These are the instances that are ready, and are not being stopped.",
+		servedBy:    feedOfRouters,
 		perm:        reader(ofJob)}, jobs.getEndpoints)
 	read(r, operation{id: "follow-endpoints", route: "GET " + jobPath + "/endpoints/watch",
 		summary: "Stream the instances that serve, as server-sent events",
 		description: "The data of each event is the whole list, as `Endpoints`. It is sent at the start, " +
 			"and after each change.",
-		perm: reader(ofJob), content: serverSentEvents}, jobs.followEndpoints)
+		servedBy: feedOfRouters,
+		perm:     reader(ofJob), content: serverSentEvents}, jobs.followEndpoints)
 }
 
 func (r routes) deploys() {
@@ -191,21 +193,25 @@ func (r routes) endpoints() {
 	read(r, operation{id: "list-endpoints", route: "GET " + path, summary: "List the instances that serve, by job",
 		description: "A service must match at least one `job` and every `label`. See docs/users/routing.md " +
 			"for routers and monitoring.",
-		perm: reader(ofAnyTeam)}, d.list)
+		servedBy: feedOfRouters,
+		perm:     reader(ofAnyTeam)}, d.list)
 	read(r, operation{id: "watch-endpoints", route: "GET " + path + "/watch",
 		summary: "Stream services with their running instances, as server-sent events",
 		description: "The data of each event is an object: `services` that are new or have changed, " +
 			"with all their running instances, and `gone` jobs. The first event has all services, and `whole`. " +
 			"Instances without `ready_at` do not serve.",
-		perm: reader(ofAnyTeam), content: serverSentEvents}, d.watch)
+		servedBy: feedOfRouters,
+		perm:     reader(ofAnyTeam), content: serverSentEvents}, d.watch)
 	read(r, operation{id: "get-prometheus-targets", route: "GET " + path + "/prometheus",
 		summary:     "List running instances as targets for Prometheus",
 		description: "The format of `http_sd_configs`. Without `port`, lists the services that have `metrics`.",
+		servedBy:    feedOfRouters,
 		perm:        reader(ofAnyTeam), extraStatuses: []int{http.StatusNotModified}, content: prometheusTargets,
 		headers: formatHeaders}, d.formatHandler("prometheus", discovery.Prometheus))
 	read(r, operation{id: "get-traefik-services", route: "GET " + path + "/traefik",
 		summary:     "List the instances that serve as services for Traefik",
 		description: "The format of Traefik's HTTP provider: a service for each port, such as `web_prod_shop_http`.",
+		servedBy:    feedOfRouters,
 		perm:        reader(ofAnyTeam), extraStatuses: []int{http.StatusNotModified}, content: traefikServices,
 		headers: formatHeaders}, d.formatHandler("traefik", discovery.Traefik))
 }

@@ -84,10 +84,13 @@ type readRouting struct {
 	pinned bool
 	// pinnedWithoutLeader lets an operator choose among the schedulers' last states.
 	pinnedWithoutLeader bool
+	// isFeed means that routers replace their backends with the response.
+	isFeed bool
 }
 
 var (
 	thisScheduler = readRouting{pinned: true}
+	feedOfRouters = readRouting{isFeed: true}
 	leaderFirst   = leaderIf(func(*handlerDeps, *engine.View, map[string]string) bool { return true })
 	leaderOnly    = readRouting{needsLeader: leaderFirst.needsLeader, noFallback: true}
 )

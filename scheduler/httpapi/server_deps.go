@@ -97,5 +97,6 @@ func (s *handlerDeps) setRoleHeaders(w *responseWriter) {
 // Freshness returns whether this scheduler's state is current. Run keeps it up to date.
 func (s *handlerDeps) Freshness() freshness.Verdict {
 	verdict, _ := s.monitor.Verdict()
+	verdict.Unconfirmed = s.IsUnconfirmed != nil && s.IsUnconfirmed()
 	return verdict
 }

@@ -113,6 +113,8 @@ type Options struct {
 	PastUsage *rollup.Archive
 	// Limits configures rate limits; the zero value has none.
 	Limits Limits
+	// IsUnconfirmed, if not nil, sets freshness.Verdict.Unconfirmed.
+	IsUnconfirmed func() bool
 	// InitCode is the code for creating the first token; "" disables that.
 	InitCode string
 	// Front, if not nil, wraps the API. Its handler receives every request, and passes the ones that it does not handle

@@ -90,6 +90,8 @@ func (s *Server) current() (*snapshot, error) {
 		reason = "has not read the old Marathon's apps yet: see its log, or unset marathon.merge.url"
 	case snap == nil:
 		reason = "has not read its journal yet"
+	case verdict.Unconfirmed:
+		reason = freshness.UnconfirmedReason
 	case verdict.State == freshness.Behind, verdict.Isolated:
 		reason = "is cut off from the others, so its list may be outdated"
 	default:
