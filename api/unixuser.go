@@ -15,7 +15,7 @@ type StageUsers struct {
 	Own *StageUser `json:"own,omitempty"`
 	// When an operator switched the stage to its own user; absent if it has always had one.
 	SwitchedAt *time.Time `json:"switched_at,omitempty"`
-	// The other users that its jobs run as.
+	// The other users that its jobs run as, or that its volumes still belong to.
 	Others []string `json:"others,omitempty"`
 	// Those of others that jobs of another team run as too, although no operator has chosen that.
 	Shared []string `json:"shared,omitempty"`

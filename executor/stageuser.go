@@ -2,10 +2,12 @@ package executor
 
 import (
 	"errors"
+	"fmt"
 	"log"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -19,6 +21,15 @@ import (
 // stageUser returns the user that the scheduler has given to the task's team and stage.
 func stageUser(u *api.StageUser) process.User {
 	return process.User{Name: u.Name, UID: u.ID, GID: u.ID, Groups: []uint32{u.ID}}
+}
+
+// explainUnmappedID explains why a file cannot be given to the stage's user.
+func (t *task) explainUnmappedID(err error) error {
+	if t.definition.User == nil || !errors.Is(err, syscall.EINVAL) {
+		return err
+	}
+	return fmt.Errorf("%w: if the agent runs in a user namespace, its /proc/self/uid_map and gid_map must include "+
+		"the ID %d, and the rest of jobs.user_ids", err, t.definition.User.ID)
 }
 
 // accountNamespace is a mount namespace with an additional account.

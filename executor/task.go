@@ -184,7 +184,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 		return t.errorOutcome(ctx, err)
 	}
 	if err := t.openSandbox(ctx); err != nil {
-		return t.errorOutcome(ctx, err)
+		return t.errorOutcome(ctx, t.explainUnmappedID(err))
 	}
 	t.beginPart(api.StartupSecrets)
 	if err := t.fetchSecrets(ctx); err != nil { // may wait, which does not count toward the task's timeout

@@ -114,7 +114,7 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 		t.volumes[len(t.volumes)-1].unknown = &last
 		return nil // openVolumes fails once it has checked the others, so that one decision settles all
 	}
-	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil
+	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil && t.definition.User == nil // or the stage was switched
 	if t.isConfined() {
 		v.Initial = new(rootfs.VolumeDir(path, t.user))
 	}

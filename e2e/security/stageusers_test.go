@@ -172,3 +172,34 @@ command: echo %d $(whoami) >> data/starts && touch done && exec sleep 1000
 	require.Equal(t, "1 nobody\n2 nobody\n2 "+name+"\n1 "+name+"\n", w.Must("exec", job, "--", "cat", "data/starts"))
 	require.Contains(t, w.Must("user", "switch", "--all"), "Nothing to change")
 }
+
+func TestStageUsers_IdleVolumeIsSharedUntilACommandOpensIt(t *testing.T) {
+	testenv.RequireMounts(t)
+	w, s := e2e.BeginOwn(t, "idle-volume", "--defaults-user", "nobody")
+	job := w.JobName("db")
+	w.Must("deploy", fileOf(w, "guest/devel/reader", readsEnvironment))
+	w.Must("deploy", w.JobFile("db", `
+job: JOB
+kind: service
+resources: {cpus: 0.05, memory: 32MiB}
+volumes: [{name: data, path: data, size: 1MiB}]
+ready: {command: test -e data/rows}
+command: umask 077; echo rows > data/rows; exec sleep 1000
+`))
+	w.Must("scale", job, "0", "--yes", "--wait")
+	s.Args = s.Args[:len(s.Args)-2]
+	require.NoError(t, s.Restart(w.Ctx))
+	shared := func() (users []string) {
+		all, err := w.UnixUsers(w.Ctx)
+		require.NoError(t, err)
+		for _, stage := range all {
+			users = append(users, stage.Shared...)
+		}
+		return users
+	}
+
+	w.Must("user", "switch", w.Team, "--yes")
+	require.Equal(t, []string{"nobody"}, shared())
+	require.Equal(t, "rows\n", w.Must("volume", "exec", w.AllVolumes()[0].ID, "--", "cat", "rows"))
+	w.Await(job, "its volume is no longer shared", func() bool { return len(shared()) == 0 })
+}

@@ -133,7 +133,7 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	}
 	created, rollout := ds.jobByKey[j.rec.Key] == nil, &record.Rollout{}
 	if created {
-		ds.users.giveUserToNewStage(j.rec.Key)
+		ds.users.giveUserToNewStage(p.class)
 		ds.setUser(p.class)
 		create(&ds.ledger, &j.entry, record.JobKey(j.rec.Key))
 	} else {

@@ -107,8 +107,11 @@ func (us *users) putStageUser(user *record.StageUser) {
 }
 
 // giveUserToNewStage gives a user to the stage of a job that is about to be created, if that is its first.
-func (us *users) giveUserToNewStage(job string) {
-	stage := api.JobKey(job).Scope()
+func (us *users) giveUserToNewStage(cl *class) {
+	if cl.job.isOneOff() && cl.unit.Spec.User != "" { // a command on a volume of a removed job, as that job's user
+		return
+	}
+	stage := api.JobKey(cl.job.rec.Key).Scope()
 	if !us.cfg.GivesUsers() || us.stageUsers.byStage[stage] != nil || us.hasJobs(stage) {
 		return
 	}
@@ -189,6 +192,10 @@ func (a *admission) NextUserID() (uint32, bool)               { return a.nextUse
 func (a *admission) HasRunAs(key, user string) bool {
 	namesUser := func(d *deploy) bool { return d.class.unit.Spec.User == user && d.class.spec.Image == "" }
 	if j := a.jobByKey[key]; j != nil && slices.ContainsFunc(j.deploys, namesUser) {
+		return true
+	}
+	hasUser := func(v *volume) bool { return v.rec.User == user && v.rec.Image == "" }
+	if set := a.storage.byJob[key]; set != nil && slices.ContainsFunc(set.all, hasUser) {
 		return true
 	}
 	for other, j := range a.jobByKey {

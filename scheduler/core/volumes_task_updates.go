@@ -53,7 +53,8 @@ func (s *state) recordImage(v *volume, cl *class) {
 	if cl.stageUser != nil { // a job cannot name it
 		user = ""
 	}
-	if cl.job.isOneOff() || v.rec.Image == cl.spec.Image && v.rec.User == user {
+	takesOverFiles := cl.job.oneOff() == api.OneOffExec && cl.stageUser != nil && v.rec.Image == ""
+	if cl.job.isOneOff() && !takesOverFiles || v.rec.Image == cl.spec.Image && v.rec.User == user {
 		return
 	}
 	rec := s.annotateVolume(v)

@@ -123,6 +123,11 @@ func TestUnixUsers_OthersNeedAGrant(t *testing.T) {
 
 		w.refusal("web/devel/app", "70000", http.StatusUnprocessableEntity)
 
+		forImages := stageUserPolicy
+		forImages.Users = []admit.UserRule{{Jobs: "crm/*/*", Users: []string{"2001:2001"}}}
+		w = w.withPolicy(forImages)
+		w.deploy("crm/prod/app", "./v1", "", "70001 crm-prod")
+
 		p.HasTokens = false
 		w.withPolicy(p).deploy("web/devel/app", "./v1", "postgres", "postgres")
 	})

@@ -82,7 +82,7 @@ func isLent(v *engine.View, volume *record.Volume) (lent bool) {
 // of its processes, ports and credentials.
 func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.VolumeExec) *api.Spec {
 	own := &api.Spec{Image: volume.Image, User: volume.User}
-	if own.Image == "" && own.User == s.Policy.DefaultUser { // its stage may have been switched since
+	if s.hasLostUser(v, volume) {
 		own.User = ""
 	}
 	if p := s.specs.Get(v.Deploy(volume.Job, v.Job(volume.Job).GetDeploy())); p != nil && p.Spec.IsStateful() {
@@ -202,4 +202,15 @@ func (x *execution) awaitOneOff(ctx context.Context, allowed *permit) error {
 		}
 	}
 	return killCause(ctx, err)
+}
+
+// hasLostUser reports whether a volume's last user is one that its job would no longer run as, as after a switch.
+func (s execHandlers) hasLostUser(v *engine.View, volume *record.Volume) bool {
+	if volume.Image != "" {
+		return false
+	}
+	own := v.StageUser(api.JobKey(volume.Job).Scope())
+	user := s.Policy.UserOf(&api.Spec{Job: volume.Job, User: volume.User}, "", own)
+	isRefused := own != nil && user.Origin == admit.UserUngranted && s.Policy.RestrictsUsers()
+	return volume.User == s.Policy.DefaultUser || isRefused
 }

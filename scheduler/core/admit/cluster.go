@@ -47,7 +47,7 @@ type Cluster interface {
 	NextUserID() (uint32, bool)
 	// HasJobs reports whether a team or a team/stage has jobs, or for "" the cluster.
 	HasJobs(scope string) bool
-	// HasRunAs reports whether a stored deploy in a job's stage names a user, outside an image.
+	// HasRunAs reports whether a job's volume, or a stored deploy in its stage, has a user outside an image.
 	HasRunAs(job, user string) bool
 	// BalancerUsers returns the jobs that use a service of the load balancer, sorted.
 	BalancerUsers(service string) []string

@@ -57,9 +57,9 @@ func (p *Policy) UserOf(spec *api.Spec, workflow string, own *record.StageUser) 
 		return JobUser{spec.User, UserByOperator}
 	case spec.User != "" && (hasRule || !p.isSharedUser(spec.User, own)):
 		return JobUser{spec.User, UserUngranted}
-	case p.GivesUsers() && own != nil && !hasRule:
+	case p.GivesUsers() && own != nil:
 		return JobUser{strconv.FormatUint(uint64(own.Id), 10), UserOfStage}
-	case p.DefaultUser != "" && !p.GivesUsers() && !hasRule:
+	case p.DefaultUser != "" && !p.GivesUsers():
 		return JobUser{p.DefaultUser, UserByOperator}
 	}
 	return JobUser{cmp.Or(spec.User, p.DefaultUser), UserByDefault}
@@ -150,7 +150,7 @@ func allowedUser(c *checker, u *Unit) []api.ProblemField {
 	}
 	stage := api.JobKey(spec.Job).Scope()
 	own := c.cluster.StageUser(stage)
-	if own == nil && spec.User != "" && !c.cluster.HasJobs(stage) {
+	if own == nil && spec.User != "" && c.Action != OneOff && !c.cluster.HasJobs(stage) {
 		own = &record.StageUser{} // it is about to get one
 	}
 	assigned, _ := p.assignedUsers(u)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
@@ -43,6 +44,12 @@ func Describe(v *engine.View, specs *directory.Specs, p *admit.Policy) []api.Sta
 		}
 		return true
 	})
+	v.Volumes("", func(r *record.Volume) bool {
+		if s := stages[api.JobKey(r.Job).Scope()]; s != nil {
+			s.addVolume(p, r)
+		}
+		return true
+	})
 	all := make([]api.StageUsers, 0, len(stages))
 	for _, name := range slices.Sorted(maps.Keys(stages)) {
 		s := stages[name]
@@ -51,7 +58,9 @@ func Describe(v *engine.View, specs *directory.Specs, p *admit.Policy) []api.Sta
 			out.Own, out.SwitchedAt = new(s.own.Account()), record.OptionalTime(s.own.SwitchedAt)
 		}
 		for _, user := range out.Others {
-			if s.others[user] && len(teamsOf[user]) > 1 {
+			team, _, _ := strings.Cut(name, "/")
+			isOfOtherTeam := len(teamsOf[user]) > 1 || len(teamsOf[user]) == 1 && !teamsOf[user][team]
+			if s.others[user] && isOfOtherTeam {
 				out.Shared = append(out.Shared, user)
 			}
 		}
@@ -76,4 +85,13 @@ func (s *stage) add(p *admit.Policy, spec *api.Spec, workflow string) (name stri
 	name = cmp.Or(user.Name, p.SharedUser())
 	s.others[name] = s.others[name] || isUngranted || user.Origin == admit.UserByDefault
 	return name, true
+}
+
+// addVolume counts the owner of a volume's files. After a switch, that is the earlier user until a task opens it.
+func (s *stage) addVolume(p *admit.Policy, r *record.Volume) {
+	if r.User == "" || r.Image != "" || r.IsLeaving() {
+		return
+	}
+	origin := p.UserOf(&api.Spec{Job: r.Job, User: r.User}, "", s.own).Origin
+	s.others[r.User] = s.others[r.User] || origin != admit.UserByOperator
 }
