@@ -26,9 +26,11 @@ type KnownOpenings struct {
 	// Launched has those that may have happened. The deploy counts too: a spec that is deployed again after a restore,
 	// and never starts, must not pass for the lost deploy that did.
 	Launched []VolumeOpening `json:"launched,omitempty"`
+	// Stale means that the last task was of a release that records no openings, so the volume's record says nothing.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // Allows reports whether a spec with a digest may follow the last opening of a volume.
 func (k KnownOpenings) Allows(digest string, last VolumeOpening) bool {
-	return last.Digest == digest || last.Digest == k.Started || slices.Contains(k.Launched, last)
+	return k.Stale || last.Digest == digest || last.Digest == k.Started || slices.Contains(k.Launched, last)
 }

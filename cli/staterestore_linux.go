@@ -138,6 +138,7 @@ func printOutlook(out io.Writer, p *restore.Plan, verbose bool) {
 	printOutlookTasks(out, o.Killed, "would be killed: Mesos runs them, but the backup does not contain them", verbose)
 	printOutlookTasks(out, o.Missing, "alive in the backup, but unknown to Mesos", verbose)
 	printOutlookTasks(out, o.Started, "would be started", verbose)
+	printOutlookTasks(out, o.Waiting, "would wait for a user's decision", verbose)
 	printOutlookTasks(out, o.Stopped, "would be stopped", verbose)
 	fmt.Fprintln(out, "Persistent volumes are kept. A job that has got one since the backup would run without it, and "+
 		"need attention, until it is deployed again.")

@@ -13,16 +13,22 @@ import (
 
 // loadClass parses the spec of a deploy, which was valid when it was deployed.
 func (s *state) loadClass(j *job, d *deploy) (*class, error) {
-	spec, err := api.ParseSpec(d.rec.Spec)
+	u, err := parseDeploy(d.rec, j.rec.Workflow)
 	if err != nil {
-		return nil, fmt.Errorf("read the spec of %s, deploy %d: %w", j.rec.Key, d.rec.Number, err)
-	}
-	u := &admit.Unit{Spec: spec, Canonical: d.rec.Spec, Defaults: d.rec.Edition(), Workflow: j.rec.Workflow,
-		Lookup: admit.Lookup{Image: d.rec.Image, Signatures: d.rec.Signatures}}
-	if err := u.Parse(); err != nil {
 		return nil, err
 	}
 	return s.newClass(j, d, u), nil
+}
+
+// parseDeploy returns the unit of a stored deploy. workflow is that of its job.
+func parseDeploy(d *record.Deploy, workflow string) (*admit.Unit, error) {
+	spec, err := api.ParseSpec(d.Spec)
+	if err != nil {
+		return nil, fmt.Errorf("read the spec of %s, deploy %d: %w", d.Job, d.Number, err)
+	}
+	u := &admit.Unit{Spec: spec, Canonical: d.Spec, Defaults: d.Edition(), Workflow: workflow,
+		Lookup: admit.Lookup{Image: d.Image, Signatures: d.Signatures}}
+	return u, u.Parse()
 }
 
 // newClass returns the class of a deploy of a unit.

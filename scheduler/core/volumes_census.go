@@ -265,9 +265,7 @@ func (vs *volumes) adopt(seen sighting) {
 	}
 	if i := slices.IndexFunc(rivals, func(other *volume) bool {
 		isNewer := cmp.Or(cmp.Compare(other.rec.CreatedAt, l.CreatedAt), cmp.Compare(other.rec.Id, l.ID)) > 0
-		isSettled := other.rec.ChosenIn == vs.cluster.Incarnation ||
-			IncarnationOf(other.rec.Task) == vs.cluster.Incarnation
-		return isSettled || isNewer && other.mayExist() && vs.mayHaveData(other)
+		return vs.isSettled(other) || isNewer && other.mayExist() && vs.mayHaveData(other)
 	}); i >= 0 {
 		vs.abandon(v, "its instance has volume "+rivals[i].rec.Id+" instead")
 		return

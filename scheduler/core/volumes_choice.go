@@ -122,8 +122,19 @@ func (vs *volumes) rivalsOf(v *volume) (ids []string) {
 
 // isChosen reports whether this incarnation has created a volume, or has settled that its instance uses it.
 func (s *state) isChosen(v *volume) bool {
-	current := s.cluster.Incarnation
-	return v.rec.ChosenIn == current || IncarnationOf(v.rec.Id) == current
+	return s.isSettled(v) || IncarnationOf(v.rec.Id) == s.cluster.Incarnation
+}
+
+// isSettled reports whether this incarnation has settled that an instance uses a volume, as by launching it there.
+func (s *state) isSettled(v *volume) bool {
+	return v.rec.ChosenIn == s.cluster.Incarnation || s.isLeftByEarlierRelease(v)
+}
+
+// settle records that an instance has been launched on a volume. Only a restore leaves any doubt.
+func (s *state) settle(v *volume) {
+	if len(s.cluster.Restores) > 0 {
+		s.editVolume(v).ChosenIn = s.cluster.Incarnation
+	}
 }
 
 // decisionWait returns why a class does not start on a volume until a user decides, or "". A user's command may.
@@ -140,10 +151,26 @@ func (vs *volumes) decisionWait(v *volume, cl *class) string {
 }
 
 // awaitsDecision reports whether a pending task does not start by itself, so that a deploy need not wait for it.
-func (s *state) awaitsDecision(t *task) bool {
-	return slices.ContainsFunc(s.storage.byJob[t.rec.Job].attached(t.rec.Instance), func(v *volume) bool {
-		return t.class.hasVolume(v.rec.Name) && (v.wouldRefuse(t.class) || v.rec.AwaitsChoice())
-	})
+func (s *state) awaitsDecision(t *task) bool { return s.undecidedVolume(t) != nil }
+
+// undecidedVolume returns a volume on which a task does not start until a user decides, or nil.
+func (s *state) undecidedVolume(t *task) *volume {
+	for _, v := range s.storage.byJob[t.rec.Job].attached(t.rec.Instance) {
+		if t.class.hasVolume(v.rec.Name) && (v.wouldRefuse(t.class) || v.rec.AwaitsChoice()) {
+			return v
+		}
+	}
+	return nil
+}
+
+// AwaitedDecision returns what a user has to decide before a pending task starts on its volumes, or "".
+func (c *Core) AwaitedDecision(task string) string {
+	if t := c.taskByID[task]; t != nil && t.class != nil {
+		if v := c.undecidedVolume(t); v != nil {
+			return v.describe(v.rec.Trouble())
+		}
+	}
+	return ""
 }
 
 // hasChangedAddress reports whether the ID of a volume's agent is in use on another machine. Its offers may arrive

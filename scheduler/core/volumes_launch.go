@@ -123,9 +123,8 @@ func (s *state) attachVolumes(t *task) (all []api.AttachedVolume) {
 		if rec := v.rec; t.class.hasVolume(rec.Name) {
 			offered, _ := s.placer.Offered(rec.Agent, rec.Id)
 			s.markPresent(v, offered.Size)
-			s.editVolume(v).Task = t.rec.Id
-			if len(s.cluster.Restores) > 0 && !t.job.isOneOff() {
-				s.editVolume(v).ChosenIn = s.cluster.Incarnation
+			if !t.job.isOneOff() {
+				s.settle(v)
 			}
 			a := api.AttachedVolume{
 				ID: rec.Id, Name: rec.Name, Mount: rec.Mount, Used: rec.Used, Size: placement.BytesOf(offered.Size),
@@ -134,6 +133,7 @@ func (s *state) attachVolumes(t *task) (all []api.AttachedVolume) {
 				a.OneOff = t.job.oneOff()
 			}
 			s.announceOpening(t, v, &a)
+			s.editVolume(v).Task = t.rec.Id
 			all = append(all, a)
 		}
 	}

@@ -26,32 +26,64 @@ const maxLaunchedOpenings = 16
 
 // dataDigest is the same for two classes unless they may write different data.
 func (cl *class) dataDigest() string {
-	const digestBytes = 8
 	if cl.digestOfData == "" {
-		spec := *cl.unit.Full
-		spec.ClearInPlace()
-		canonical, _ := spec.Canonical() // it was parsed from JSON
-		sum := sha256.Sum256(canonical)
-		cl.digestOfData = hex.EncodeToString(sum[:digestBytes])
+		cl.digestOfData = dataDigestOf(*cl.unit.Full)
 	}
 	return cl.digestOfData
+}
+
+func dataDigestOf(full api.Spec) string {
+	const digestBytes = 8
+	full.ClearInPlace()
+	canonical, _ := full.Canonical() // it was parsed from JSON
+	sum := sha256.Sum256(canonical)
+	return hex.EncodeToString(sum[:digestBytes])
+}
+
+// OpeningDigest returns the digest with which a deploy opens a volume, or "" if it has none of that name. d may be nil.
+func OpeningDigest(d *record.Deploy, volume string) string {
+	if d == nil {
+		return ""
+	}
+	u, err := parseDeploy(d, "")
+	if err != nil || !slices.ContainsFunc(u.Full.Volumes, func(v api.Volume) bool { return v.Name == volume }) {
+		return ""
+	}
+	return dataDigestOf(*u.Full)
+}
+
+// HasLaterTask reports whether one record of a volume has a later last task than another.
+func HasLaterTask(v, other *record.Volume) bool { return isLaterID(v.Task, other.Task) }
+
+// isLeftByEarlierRelease reports whether a release that records neither openings nor choices has launched the last task
+// on a volume, with no restore since. Each launch of this release creates the record of openings.
+func (s *state) isLeftByEarlierRelease(v *volume) bool {
+	return v.rec.Openings == nil && IncarnationOf(v.rec.Task) == s.cluster.Incarnation
 }
 
 func (s *state) editOpenings(v *volume) *record.VolumeOpenings {
 	rec := s.editVolume(v)
 	if rec.Openings == nil {
-		rec.Openings = &record.VolumeOpenings{}
+		o := &record.VolumeOpenings{}
+		if s.isLeftByEarlierRelease(v) {
+			o.UnrecordedIn = s.cluster.Incarnation
+			s.settle(v)
+		}
+		rec.Openings = o
 	}
 	return rec.Openings
 }
 
-// announceOpening records that a task is about to open a volume, and tells it which openings it may follow.
+// announceOpening records that a task is about to open a volume, and tells it which openings it may follow. Call it
+// before t becomes the volume's task.
 func (s *state) announceOpening(t *task, v *volume, a *api.AttachedVolume) {
+	o := s.editOpenings(v) // also for a user's command, which must not pass for a task of an earlier release
 	if t.job.isOneOff() {
 		return
 	}
 	a.Opening = api.VolumeOpening{Digest: t.class.dataDigest(), Deploy: t.rec.Deploy}
-	a.Known = v.rec.Openings.Known()
+	a.Known = o.Known()
+	a.Known.Stale = o.UnrecordedIn == s.cluster.Incarnation
 	s.rememberOpening(v, a.Opening)
 }
 
@@ -74,10 +106,14 @@ func (s *state) recordOpening(t *task, v *volume, u *Update) {
 		return
 	}
 	old, digest := v.rec.Openings, t.class.dataDigest()
-	isNews := old.GetStarted() != digest || old.GetUnknown() != nil
+	unrecordedIn := ""
+	if wasAnnounced := len(old.GetLaunched()) > 0; !wasAnnounced { // so an earlier release has launched it
+		unrecordedIn = s.cluster.Incarnation
+	}
+	isNews := old.GetStarted() != digest || old.GetUnknown() != nil || old.GetUnrecordedIn() != unrecordedIn
 	if isNews && t.hasReportedProcess(u) {
 		o := s.editOpenings(v)
-		o.Started, o.Unknown = digest, nil
+		o.Started, o.Unknown, o.UnrecordedIn = digest, nil, unrecordedIn
 	}
 }
 
@@ -94,7 +130,7 @@ func unknownOpeningIn(u *Update, v *volume) (opening api.VolumeOpening, ok bool)
 	return opening, ok
 }
 
-// wouldRefuse reports whether an executor has found an opening of the volume that a class may not follow.
+// wouldRefuse reports whether the volume has an unknown opening that a class may not follow.
 func (v *volume) wouldRefuse(cl *class) bool {
 	unknown := v.rec.Openings.GetUnknown()
 	return unknown != nil && !v.rec.Openings.Known().Allows(cl.dataDigest(), unknown.API())

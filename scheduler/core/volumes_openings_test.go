@@ -1,11 +1,14 @@
 package core
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // attachedFirst returns what the last task has been told about the first volume.
@@ -85,4 +88,64 @@ func TestVolumes_TheSpecOfAnUnknownOpeningStartsAtOnce(t *testing.T) {
 	c.run(5)
 	c.requireVolumes("0 data ready 10GiB 2.01 CPUs in use")
 	require.Empty(t, c.volumes()[0].Trouble())
+}
+
+// upgradeFromEarlierRelease fails over from a release that records neither openings nor choices.
+func (c *storageCluster) upgradeFromEarlierRelease() {
+	for key, m := range c.records {
+		if v, ok := m.(*record.Volume); ok {
+			v = proto.CloneOf(v)
+			v.Openings, v.ChosenIn = nil, ""
+			c.records[key] = v
+		}
+	}
+	c.failOver()
+}
+
+var staleOpening = api.VolumeOpening{Digest: "0123456789abcdef", Deploy: 7}
+
+func TestVolumes_AnyOpeningMayBeStaleAfterATaskOfAnEarlierRelease(t *testing.T) {
+	c := withDatabase(t, 1)
+	require.False(t, c.mayFollow(staleOpening))
+	c.upgradeFromEarlierRelease()
+	c.must(Bounce{Job: database})
+	require.True(t, c.mayFollow(staleOpening))
+	c.must(Bounce{Job: database})
+	require.False(t, c.mayFollow(staleOpening), "the last task has recorded its opening")
+
+	c.must(PauseJob{Job: database})
+	c.upgradeFromEarlierRelease()
+	c.must(c.execOnFirst(1))
+	c.endOnFirst(MesosFinished)
+	c.failOver()
+	c.must(ResumeJob{Job: database})
+	require.True(t, c.mayFollow(staleOpening), "a command records nothing")
+}
+
+func TestRestore_NoOpeningPassesForStale(t *testing.T) {
+	c := newRestoredCluster(t)
+	c.must(c.database(1, 1, dataVolume))
+	c.must(PauseJob{Job: database})
+	c.upgradeFromEarlierRelease()
+	c.backup = maps.Clone(c.records)
+	c.restoreBackup(false)
+	c.run(330)
+	c.must(c.execOnFirst(1))
+	c.endOnFirst(MesosFinished)
+	c.must(ResumeJob{Job: database})
+	require.False(t, c.mayFollow(staleOpening))
+}
+
+func TestRestore_ALaunchOfAnEarlierReleaseSettlesItsVolume(t *testing.T) {
+	c := newRestoredCluster(t)
+	c.must(c.database(1, 1, dataVolume))
+	c.must(AbandonVolume{ID: c.volumes()[0].Id})
+	c.backup = maps.Clone(c.records)
+	c.restoreBackup(false)
+	c.run(330)
+	c.must(Bounce{Job: database})
+	c.must(PauseJob{Job: database})
+	c.upgradeFromEarlierRelease()
+	c.must(ResumeJob{Job: database})
+	c.requireVolumes("0 data orphaned 10GiB", firstInUse)
 }

@@ -120,7 +120,7 @@ func (vs *volumes) repeatReattachments(list Tasks) {
 // and the list has their tasks.
 func (vs *volumes) isReplaceableAfterRestore(v *volume, list Tasks) bool {
 	rival := v.set.named(v.rec.Instance, v.rec.Name)
-	if rival == nil || !vs.needsRestoreCheck(rival) || rival.rec.ChosenIn == vs.cluster.Incarnation {
+	if rival == nil || !vs.needsRestoreCheck(rival) || vs.isSettled(rival) {
 		return false
 	}
 	_, isCovered := list.Agents[rival.rec.Agent]

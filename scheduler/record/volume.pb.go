@@ -531,10 +531,13 @@ func (x *VolumeCopy) GetAgentUrl() string {
 
 // VolumeOpenings is what the scheduler knows of the specs that have opened a volume; see api.KnownOpenings.
 type VolumeOpenings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Started       string                 `protobuf:"bytes,1,opt,name=started,proto3" json:"started,omitempty"`   // digest of the last spec that is known to have started a process on it
-	Launched      []*VolumeOpening       `protobuf:"bytes,2,rep,name=launched,proto3" json:"launched,omitempty"` // the last few that may have opened it, oldest first
-	Unknown       *VolumeOpening         `protobuf:"bytes,3,opt,name=unknown,proto3" json:"unknown,omitempty"`   // the one that an executor has found instead, and refused to follow
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Started  string                 `protobuf:"bytes,1,opt,name=started,proto3" json:"started,omitempty"`   // digest of the last spec that is known to have started a process on it
+	Launched []*VolumeOpening       `protobuf:"bytes,2,rep,name=launched,proto3" json:"launched,omitempty"` // the last few that may have opened it, oldest first
+	Unknown  *VolumeOpening         `protobuf:"bytes,3,opt,name=unknown,proto3" json:"unknown,omitempty"`   // the one that an executor or a restore has found instead
+	// The incarnation in which its last task had an executor that records no openings, so that the record on its disk
+	// may be stale. A restore voids that, since other tasks may have followed.
+	UnrecordedIn  string `protobuf:"bytes,4,opt,name=unrecorded_in,proto3" json:"unrecorded_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -588,6 +591,13 @@ func (x *VolumeOpenings) GetUnknown() *VolumeOpening {
 		return x.Unknown
 	}
 	return nil
+}
+
+func (x *VolumeOpenings) GetUnrecordedIn() string {
+	if x != nil {
+		return x.UnrecordedIn
+	}
+	return ""
 }
 
 // VolumeOpening is an api.VolumeOpening.
@@ -713,11 +723,12 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"VolumeCopy\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
-	"\tagent_url\x18\x03 \x01(\tR\tagent_url\"\xa4\x01\n" +
+	"\tagent_url\x18\x03 \x01(\tR\tagent_url\"\xca\x01\n" +
 	"\x0eVolumeOpenings\x12\x18\n" +
 	"\astarted\x18\x01 \x01(\tR\astarted\x12<\n" +
 	"\blaunched\x18\x02 \x03(\v2 .perigee.record.v1.VolumeOpeningR\blaunched\x12:\n" +
-	"\aunknown\x18\x03 \x01(\v2 .perigee.record.v1.VolumeOpeningR\aunknown\"?\n" +
+	"\aunknown\x18\x03 \x01(\v2 .perigee.record.v1.VolumeOpeningR\aunknown\x12$\n" +
+	"\runrecorded_in\x18\x04 \x01(\tR\runrecorded_in\"?\n" +
 	"\rVolumeOpening\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy*\xac\x01\n" +

@@ -40,6 +40,8 @@ type Outlook struct {
 	Missing []Task `json:"missing"`
 	// Started tasks will be launched once the killed ones have ended, or beside those that still serve.
 	Started []Task `json:"started"`
+	// Waiting tasks will not be launched until a user decides about their volumes.
+	Waiting []Task `json:"waiting,omitempty"`
 	// Stopped tasks are in both, but are no longer wanted.
 	Stopped []Task `json:"stopped,omitempty"`
 	// Crons have runs that were due since the backup was made.
@@ -100,7 +102,7 @@ func Predict(s *contents.State, cfg core.Config, view *MesosView, now time.Time)
 		f.step(c, view.List)
 		f.step(c, f.reconcileUpdates()...)
 	}
-	f.buildOutlook()
+	f.buildOutlook(c)
 	return f.out, nil
 }
 
@@ -167,11 +169,11 @@ func (f *forecast) launchedTasks() []*record.Task {
 }
 
 // buildOutlook fills f.out from the simulated core's writes, calls and events.
-func (f *forecast) buildOutlook() {
+func (f *forecast) buildOutlook(c *core.Core) {
 	if f.view != nil {
 		f.compareTasks()
 	}
-	f.addStarted()
+	f.addPending(c)
 	f.addCrons()
 	f.addDeploysAndWebhooks()
 	for _, e := range f.events {
@@ -249,10 +251,14 @@ func (f *forecast) strayNote(t MesosTask) string {
 	return ""
 }
 
-func (f *forecast) addStarted() {
+func (f *forecast) addPending(c *core.Core) {
 	for key, m := range f.after {
 		t, ok := m.(*record.Task)
 		if !ok || t.State != record.TaskState_TASK_STATE_PENDING || t.StopAt != 0 {
+			continue
+		}
+		if decision := c.AwaitedDecision(t.Id); decision != "" {
+			f.out.Waiting = append(f.out.Waiting, Task{ID: t.Id, Name: t.Name(), Note: decision})
 			continue
 		}
 		note := ""
@@ -261,9 +267,9 @@ func (f *forecast) addStarted() {
 		}
 		f.out.Started = append(f.out.Started, Task{ID: t.Id, Name: t.Name(), Note: note})
 	}
-	slices.SortFunc(f.out.Started, func(a, b Task) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
-	})
+	byName := func(a, b Task) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) }
+	slices.SortFunc(f.out.Started, byName)
+	slices.SortFunc(f.out.Waiting, byName)
 }
 
 func (f *forecast) addCrons() {
