@@ -54,6 +54,7 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], n
 		s.completeMembers(g)
 	}
 	current := proto.CloneOf(cluster)
+	Record(current) // it may have been decoded without an upgrade, and the version decides that
 	current.RecordVersion = record.Version
 	s.store(Write{record.KeyCluster, current})
 	return s.changes, nil

@@ -129,3 +129,9 @@ func TestState_RecordsThatAGroupRemovedItsNewJob(t *testing.T) {
 	require.True(t, g.OutcomeFor("web/prod/new").LeftMissing)
 	require.False(t, g.OutcomeFor("web/prod/old").LeftMissing)
 }
+
+func TestState_KeepsAnOlderClusterOpen(t *testing.T) {
+	changes, err := State(&record.Cluster{}, maps.All(records{}), 0)
+	require.NoError(t, err)
+	require.True(t, changes[len(changes)-1][0].Record.(*record.Cluster).CreatedOpen)
+}
