@@ -18,7 +18,7 @@ import (
 type Jobs struct {
 	Users         string `yaml:"users" unset:"none" help:"Accounts of the agents that jobs run as, in place of their stage's own user: JOBS=USER, or JOBS=USER+USER, separated by commas. The first entry that matches a job applies, and its first user is the default. {team} and {stage} stand for those of the job. Jobs in images need a numeric ID, or UID:GID. A job's group must be a listed ID or pair too. For example shop/prod/*=shop+2001, */*/*={team}-{stage}. See docs/operators/teams.md."`
 	GrantedUsers  string `yaml:"granted_users" unset:"none" help:"Accounts of the agents that jobs outside images may name in their field user, written like jobs.users. Every entry that matches applies, and none changes a default. Only needed with access.mode token or jobs.users. For example shop/prod/*=www-data."`
-	UserIDs       string `yaml:"user_ids" default:"70000-99999" help:"Range from which each team and stage gets the ID of its own Unix user and group. No account on an agent may have one of them. IDs are never reused."`
+	UserIDs       string `yaml:"user_ids" default:"70000-99999" help:"Range from which each team and stage gets the ID of its own Unix user and group. No account on an agent may have one of them."`
 	Registries    string `yaml:"registries" unset:"none, all are allowed" help:"Registries that images may come from, separated by commas: HOST or HOST/PATH for all jobs, JOBS=HOST/PATH for some. For example registry.example.com, */devel/*=docker.io/library."`
 	ArtifactHosts string `yaml:"artifact_hosts" unset:"none, all are allowed" help:"Hosts that artifacts may come from, written like jobs.registries. *.example.com stands for all subdomains, and file for file:// URIs. For example artifacts.example.com, file/opt/pex."`
 

@@ -154,9 +154,7 @@ func (l *loader) add(key string, m Record) {
 		c.quotas.records[m.Team] = m
 		c.quotas.apply(m.Team, m)
 	case *record.StageUser:
-		c.stageUsers.byStage[m.Stage] = m
-	case *record.SkippedUsers:
-		c.stageUsers.skipped = m.Count
+		c.stageUsers[m.Stage] = m
 	case *record.Repository:
 		c.loadRepository(m)
 	case *record.Secret:
@@ -419,7 +417,7 @@ func newCore(cfg Config) *Core {
 	c := &Core{state: state{cfg: cfg, ledger: ledger{step: loadStep}, jobByKey: map[string]*job{},
 		taskByID: map[string]*task{},
 		stops:    map[api.Work]*record.Stop{}, budgets: map[BudgetKey]*placement.Budget{}, dependents: dependents{},
-		stageUsers:   stageUsers{byStage: map[string]*record.StageUser{}},
+		stageUsers:   map[string]*record.StageUser{},
 		secretByName: map[string]*record.Secret{}}}
 	s := &c.state
 	s.quarantined, s.storage = newQuarantineSet(), newStorage()

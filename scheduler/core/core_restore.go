@@ -45,7 +45,6 @@ const (
 func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write, []*record.Event, error) {
 	b := restoreWriter{restore: l, oneOffs: map[string]bool{}}
 	var tasks []*record.Task
-	var skippedUsers uint32
 	runs, deploys := map[string]*record.Run{}, map[string]*record.Deploy{}
 	for key, m := range records {
 		switch m := m.(type) {
@@ -74,8 +73,6 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 			if m.State == taskPending {
 				tasks = append(tasks, m)
 			}
-		case *record.SkippedUsers:
-			skippedUsers = m.Count
 		case *record.Volume:
 			b.putVolume(key, m)
 		case *record.Deploy:
@@ -90,7 +87,6 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 		return nil, nil, fmt.Errorf("there is no record %q", record.KeyCluster)
 	}
 	b.putCluster()
-	b.put(record.KeySkippedUsers, &record.SkippedUsers{Count: skippedUsers + userGap})
 	made := time.UnixMilli(l.MadeAt).UTC().Format(time.RFC3339)
 	b.emit(&record.Event{Type: "scheduler.restored", Object: l.Incarnation,
 		Message: fmt.Sprintf("from a backup of %s, entry %d of incarnation %s", made, l.Index, b.before.Incarnation)})

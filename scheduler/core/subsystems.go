@@ -49,7 +49,6 @@ import (
 //	Secret         secrets
 //	SignOut        tokens
 //	SigningKeys    identities
-//	SkippedUsers   users
 //	StageUser      users
 //	Stop           stops Core
 //	Task           retention offers tasks runs services holds secrets users deploys master quarantines Core
@@ -101,8 +100,8 @@ type state struct {
 
 	stops   map[api.Work]*record.Stop
 	budgets map[BudgetKey]*placement.Budget
-	// stageUsers has the Unix users of teams and stages.
-	stageUsers stageUsers
+	// stageUsers has the Unix users that Perigee has given, by team/stage.
+	stageUsers map[string]*record.StageUser
 	// signingKeys has the public keys of workload identity; nil before the first.
 	signingKeys *record.SigningKeys
 	// secretByName has the stored secrets, without their values.

@@ -12,12 +12,6 @@ import (
 // A stage gets its own Unix user with its first job. One that had jobs before keeps their users until an operator
 // switches it. The user belongs to the stage and not to a deploy, so neither a hotfix nor a rollback changes it.
 
-// stageUsers holds the users that Perigee has given.
-type stageUsers struct {
-	byStage map[string]*record.StageUser
-	skipped uint32 // see record.SkippedUsers
-}
-
 // SwitchUsers gives stages with jobs their own users, and replaces the tasks of their services.
 type SwitchUsers struct {
 	Stages []string // each as team/stage
@@ -43,7 +37,7 @@ func (us *users) switchUsers(stages []string) (Result, *Error) {
 	}
 	var given []*record.StageUser
 	for _, stage := range slices.Compact(slices.Sorted(slices.Values(stages))) {
-		if us.stageUsers.byStage[stage] != nil {
+		if us.stageUsers[stage] != nil {
 			continue
 		}
 		user := &record.StageUser{Stage: stage, SwitchedAt: us.now}
@@ -88,22 +82,19 @@ func (s *state) nextUserID(pending ...*record.StageUser) (uint32, bool) {
 	if len(pending) > 0 {
 		return s.cfg.NextUserID(slices.Values([]uint32{pending[len(pending)-1].Id}), 0)
 	}
-	return s.cfg.NextUserID(func(yield func(uint32) bool) {
-		for _, user := range s.stageUsers.byStage {
-			if !yield(user.Id) {
-				return
-			}
-		}
-	}, s.stageUsers.skipped)
+	var ids []uint32
+	restoresSince := len(s.cluster.Restores) // the last ID was given
+	for _, user := range s.stageUsers {
+		ids = append(ids, user.Id)
+		restoresSince = min(restoresSince, len(s.cluster.Restores)-int(user.Restores))
+	}
+	return s.cfg.NextUserID(slices.Values(ids), uint32(max(restoresSince, 0)*userGap))
 }
 
 func (us *users) putStageUser(user *record.StageUser) {
-	us.stageUsers.byStage[user.Stage] = user
+	user.Restores = uint32(len(us.cluster.Restores))
+	us.stageUsers[user.Stage] = user
 	us.put(record.StageUserKey(user.Stage), user)
-	if us.stageUsers.skipped > 0 {
-		us.stageUsers.skipped = 0
-		us.delete(record.KeySkippedUsers)
-	}
 }
 
 // giveUserToNewStage gives a user to the stage of a job that is about to be created, if that is its first.
@@ -112,7 +103,7 @@ func (us *users) giveUserToNewStage(cl *class) {
 		return
 	}
 	stage := api.JobKey(cl.job.rec.Key).Scope()
-	if !us.cfg.GivesUsers() || us.stageUsers.byStage[stage] != nil || us.hasJobs(stage) {
+	if !us.cfg.GivesUsers() || us.stageUsers[stage] != nil || us.hasJobs(stage) {
 		return
 	}
 	if id, ok := us.nextUserID(); ok { // only a verification of a volume is not admitted, and it runs no code
@@ -141,7 +132,7 @@ func (s *state) hasJobs(scope string) bool {
 
 // unixUserOf returns the user of a job's tasks with a spec.
 func (s *state) unixUserOf(spec *api.Spec, workflow string) admit.JobUser {
-	return s.cfg.UserOf(spec, workflow, s.stageUsers.byStage[api.JobKey(spec.Job).Scope()])
+	return s.cfg.UserOf(spec, workflow, s.stageUsers[api.JobKey(spec.Job).Scope()])
 }
 
 // setUser decides the user of the tasks that a class launches from now on.
@@ -149,13 +140,13 @@ func (s *state) setUser(cl *class) {
 	user := s.unixUserOf(cl.unit.Spec, cl.job.rec.Workflow)
 	cl.spec.User, cl.specJSON, cl.stageUser = user.Name, nil, nil
 	if user.Origin == admit.UserOfStage {
-		cl.stageUser = new(s.stageUsers.byStage[api.JobKey(cl.job.rec.Key).Scope()].Account())
+		cl.stageUser = new(s.stageUsers[api.JobKey(cl.job.rec.Key).Scope()].Account())
 	}
 }
 
 // applyStageUser updates a job after its stage's user was loaded or given.
 func (s *state) applyStageUser(j *job) {
-	user := s.stageUsers.byStage[api.JobKey(j.rec.Key).Scope()]
+	user := s.stageUsers[api.JobKey(j.rec.Key).Scope()]
 	if user == nil {
 		return
 	}
@@ -174,7 +165,8 @@ func (us *users) replaceEarlierUser(j *job) {
 	j.userSwitchedAt = 0
 	for _, slot := range j.slots {
 		for _, t := range slices.Concat(slot.live, slot.presumedLost) {
-			hasEarlierUser := t.launched() && t.rec.LaunchedAt <= switchedAt && t.class.stageUser != nil
+			isOlder := t.rec.CreatedAt < switchedAt && t.rec.LaunchedAt <= switchedAt
+			hasEarlierUser := t.launched() && isOlder && t.class.stageUser != nil
 			if hasEarlierUser && !t.rec.MustRestart && !t.stopping() {
 				us.markForRestart(t)
 				us.emitTask(t, "task.restart_asked", "its stage was switched to the user "+t.class.stageUser.Name, "")
@@ -185,7 +177,7 @@ func (us *users) replaceEarlierUser(j *job) {
 
 // The methods below implement admit.Cluster.
 
-func (a *admission) StageUser(stage string) *record.StageUser { return a.stageUsers.byStage[stage] }
+func (a *admission) StageUser(stage string) *record.StageUser { return a.stageUsers[stage] }
 func (a *admission) HasJobs(scope string) bool                { return a.hasJobs(scope) }
 func (a *admission) NextUserID() (uint32, bool)               { return a.nextUserID() }
 

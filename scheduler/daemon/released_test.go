@@ -29,7 +29,7 @@ var archivesWithBackups = []string{"files", "suspect", "quarantine"}
 // unreleasedKinds are the kinds of records that no release writes yet. Each needs data in scripts/keepstate, and leaves
 // this list with the next release.
 var unreleasedKinds = []string{
-	record.KeyLeaderships, record.KeySkippedUsers, record.PrefixRunGroup, record.PrefixSignOut, record.PrefixStageUser,
+	record.KeyLeaderships, record.PrefixRunGroup, record.PrefixSignOut, record.PrefixStageUser,
 	record.PrefixUnrepaired,
 }
 

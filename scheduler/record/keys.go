@@ -13,14 +13,13 @@ const Version = 1
 
 // Keys of singleton records.
 const (
-	KeyCluster      = "cluster"
-	KeyLeader       = "leader"
-	KeyLeaderships  = "leaderships"
-	KeySigningKeys  = "signingkeys"
-	KeySkippedUsers = "skippedusers"
-	KeyWebhookTail  = "webhooktail"
-	KeyFirehose     = "firehose" // a WebhookCursor with this id
-	KeySuspect      = "suspect"  // a Quarantine that applies if the leader dies now
+	KeyCluster     = "cluster"
+	KeyLeader      = "leader"
+	KeyLeaderships = "leaderships"
+	KeySigningKeys = "signingkeys"
+	KeyWebhookTail = "webhooktail"
+	KeyFirehose    = "firehose" // a WebhookCursor with this id
+	KeySuspect     = "suspect"  // a Quarantine that applies if the leader dies now
 )
 
 // Prefixes of all other keys. Keys of the same job sort naturally: deploys by number, scheduled runs by

@@ -13,7 +13,6 @@ var kinds = map[string]func() Message{
 	KeyLeader:           empty[Leader],
 	KeyLeaderships:      empty[Leaderships],
 	KeySigningKeys:      empty[SigningKeys],
-	KeySkippedUsers:     empty[SkippedUsers],
 	KeySuspect:          empty[Quarantine],
 	KeyWebhookTail:      empty[WebhookTail],
 	PrefixAccepted:      empty[AcceptedRuns],

@@ -30,6 +30,7 @@ type StageUser struct {
 	Stage         string                 `protobuf:"bytes,1,opt,name=stage,proto3" json:"stage,omitempty"`              // team/stage
 	Id            uint32                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`                   // of the user and its group
 	SwitchedAt    int64                  `protobuf:"varint,3,opt,name=switched_at,proto3" json:"switched_at,omitempty"` // when an operator switched the stage's jobs to it; 0 if it came with the first job
+	Restores      uint32                 `protobuf:"varint,4,opt,name=restores,proto3" json:"restores,omitempty"`       // how many the cluster had had by then; each later one makes the next ID skip ahead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -85,47 +86,9 @@ func (x *StageUser) GetSwitchedAt() int64 {
 	return 0
 }
 
-// SkippedUsers is written by a restore: key "skippedusers". The lost incarnation may have given IDs that are unknown.
-type SkippedUsers struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"` // how many IDs to leave out before the next one
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SkippedUsers) Reset() {
-	*x = SkippedUsers{}
-	mi := &file_scheduler_record_stageuser_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SkippedUsers) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SkippedUsers) ProtoMessage() {}
-
-func (x *SkippedUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_stageuser_proto_msgTypes[1]
+func (x *StageUser) GetRestores() uint32 {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SkippedUsers.ProtoReflect.Descriptor instead.
-func (*SkippedUsers) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_stageuser_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *SkippedUsers) GetCount() uint32 {
-	if x != nil {
-		return x.Count
+		return x.Restores
 	}
 	return 0
 }
@@ -134,13 +97,12 @@ var File_scheduler_record_stageuser_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_stageuser_proto_rawDesc = "" +
 	"\n" +
-	" scheduler/record/stageuser.proto\x12\x11perigee.record.v1\"S\n" +
+	" scheduler/record/stageuser.proto\x12\x11perigee.record.v1\"o\n" +
 	"\tStageUser\x12\x14\n" +
 	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12 \n" +
-	"\vswitched_at\x18\x03 \x01(\x03R\vswitched_at\"$\n" +
-	"\fSkippedUsers\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\rR\x05countB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\vswitched_at\x18\x03 \x01(\x03R\vswitched_at\x12\x1a\n" +
+	"\brestores\x18\x04 \x01(\rR\brestoresB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_stageuser_proto_rawDescOnce sync.Once
@@ -154,10 +116,9 @@ func file_scheduler_record_stageuser_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_stageuser_proto_rawDescData
 }
 
-var file_scheduler_record_stageuser_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_scheduler_record_stageuser_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
 var file_scheduler_record_stageuser_proto_goTypes = []any{
-	(*StageUser)(nil),    // 0: perigee.record.v1.StageUser
-	(*SkippedUsers)(nil), // 1: perigee.record.v1.SkippedUsers
+	(*StageUser)(nil), // 0: perigee.record.v1.StageUser
 }
 var file_scheduler_record_stageuser_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -178,7 +139,7 @@ func file_scheduler_record_stageuser_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_stageuser_proto_rawDesc), len(file_scheduler_record_stageuser_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   1,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,9 +20,4 @@ func TestKeep_UsersOfStages(t *testing.T) {
 	after, kept := backup.restoreOver(later)
 	require.Equal(t, "the Unix users of stages: web/prod", kept)
 	require.EqualValues(t, 70001, recordOf[*record.StageUser](after.State, record.StageUserKey("web/prod")).GetId())
-
-	after, _ = backup.restoreOver(nil)
-	require.EqualValues(t, 500, recordOf[*record.SkippedUsers](after.State, record.KeySkippedUsers).GetCount())
-	after, _ = after.restoreOver(nil)
-	require.EqualValues(t, 1000, recordOf[*record.SkippedUsers](after.State, record.KeySkippedUsers).GetCount())
 }
