@@ -64,4 +64,8 @@ func (o *OlderJournal) Explain() string { return o.Describe() + ". What to do: "
 type AcceptedJournal struct {
 	Incarnation string `json:"incarnation"` // the new one, with which the state continues
 	Index       uint64 `json:"index"`       // of the last entry that was kept
+	// The facts that were kept of the newer state, such as pauses and revocations.
+	Kept []string `json:"kept,omitempty"`
+	// The harm that may follow from what was given up.
+	Warnings []string `json:"warnings,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 )
@@ -29,6 +30,9 @@ To keep the newer state, run ` + "`perigee state backup`" + ` and restore that i
 				return failuref("%s knows of no refused journal, so there is nothing to accept", s.Address)
 			}
 			fmt.Fprintln(a.Err, plain.Line("Perigee has found that "+older.Describe()+"."))
+			if loss := acceptanceLoss(older); loss != "" {
+				fmt.Fprintln(a.Err, a.paint(yellow, "warning:"), plain.Line(loss))
+			}
 			question := "Give up the changes that the journal lacks, and kill the tasks that it does not know?"
 			if err := a.confirmIn(s.Cluster, yes, question); err != nil {
 				return err
@@ -38,6 +42,7 @@ To keep the newer state, run ` + "`perigee state backup`" + ` and restore that i
 				return err
 			}
 			return a.show(accepted, func() {
+				printKept(a.output, accepted.Kept, accepted.Warnings)
 				a.printf("Accepted. The cluster continues from entry %d, as incarnation %s.\n",
 					accepted.Index, accepted.Incarnation)
 			})
@@ -45,4 +50,27 @@ To keep the newer state, run ` + "`perigee state backup`" + ` and restore that i
 	}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c
+}
+
+// acceptanceLoss says which facts cannot be kept, since the elected scheduler does not have them, or returns "".
+func acceptanceLoss(older *api.OlderJournal) string {
+	const loss = "so the newest pauses and revocations are lost, and finished runs may run again"
+	switch m := older.Missing; {
+	case m.In == api.SeenInHistory:
+		return "no scheduler has the newer state, " + loss
+	case m.Scheduler != older.Elected:
+		return fmt.Sprintf("the elected scheduler lacks the newest state, %s. To keep them, restore the result of "+
+			"`perigee state backup --api %s` instead", loss, m.Scheduler)
+	}
+	return ""
+}
+
+// printKept prints to stderr what a restore keeps of the state that it replaces, and its warnings.
+func printKept(o *output, kept, warnings []string) {
+	for _, each := range kept {
+		fmt.Fprintf(o.Err, "Keeps      %s\n", plain.Line(each))
+	}
+	for _, w := range warnings {
+		fmt.Fprintln(o.Err, o.paint(yellow, "warning:"), plain.Line(w))
+	}
 }

@@ -29,6 +29,8 @@ type Restoration struct {
 	// LeavesVolumes means that the persistent volumes stay with the original cluster, which may be running on the same
 	// agents with the same role.
 	LeavesVolumes bool
+	// KeptNewest means that the records have the facts of the cluster's newest state, as far as a restore keeps any.
+	KeptNewest bool
 }
 
 // The new incarnation must not reuse numbers that the lost one may have used after the backup was made. IDs differ by
@@ -131,7 +133,8 @@ func (b *restoreWriter) putCluster() {
 	b.seq = b.before.SequenceThrough + sequenceGap
 	b.after.Restores = append(b.after.Restores,
 		&record.Restored{Incarnation: b.before.Incarnation, Index: b.restore.Index,
-			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret})
+			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret,
+			KeptNewest: b.restore.KeptNewest})
 	if b.restore.Copy || b.restore.NewFramework {
 		for _, r := range b.after.Restores {
 			r.Secret = nil

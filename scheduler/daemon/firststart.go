@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/libprocess"
@@ -60,13 +61,9 @@ const (
 // CheckFirstStart returns a *SecondClusterError if a scheduler must not create a journal in the configured directory.
 // isCertain is false if Mesos could not tell. It changes nothing.
 func CheckFirstStart(ctx context.Context, c *config.Server) (isCertain bool, err error) {
-	if address := c.HistoryURL(); address != config.NoHistory {
-		historyCtx, cancel := context.WithTimeout(ctx, firstStartTimeout)
-		defer cancel()
-		if incarnation := history.PeekIncarnation(historyCtx, address, c.Cluster); incarnation != "" {
-			return true, &SecondClusterError{
-				Dir: c.Journal.Dir(), Evidence: "the history has the events of its incarnation " + incarnation,
-			}
+	if incarnation := LastInHistory(ctx, c).Incarnation; incarnation != "" {
+		return true, &SecondClusterError{
+			Dir: c.Journal.Dir(), Evidence: "the history has the events of its incarnation " + incarnation,
 		}
 	}
 	mesosCtx, cancel := context.WithTimeout(ctx, firstStartTimeout)
@@ -76,6 +73,17 @@ func CheckFirstStart(ctx context.Context, c *config.Server) (isCertain bool, err
 		return true, &SecondClusterError{Dir: c.Journal.Dir(), Evidence: evidence}
 	}
 	return err == nil, nil
+}
+
+// LastInHistory returns the last entry in the configured history, or the zero value if that is unknown.
+func LastInHistory(ctx context.Context, c *config.Server) api.SeenEntry {
+	address := c.HistoryURL()
+	if address == config.NoHistory {
+		return api.SeenEntry{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, firstStartTimeout)
+	defer cancel()
+	return history.PeekLast(ctx, address, c.Cluster)
 }
 
 var errAgentsRecovering = errors.New("the master is waiting for agents to return")

@@ -16,9 +16,9 @@ import (
 )
 
 // acceptJournal implements engine.Options.Accept.
-func acceptJournal(a engine.Acceptance) (*record.Entry, string, error) {
+func acceptJournal(a engine.Acceptance) (*record.Entry, api.AcceptedJournal, error) {
 	return restore.Accept(restore.Acceptance{
-		Journal: stateOf(a.Journal), Memory: stateOf(a.Memory),
+		Journal: stateOf(a.Journal), Memory: stateOf(a.Memory), Seen: a.Seen,
 		MadeAt: a.WrittenAt, At: a.Now, By: a.Actor, Audit: a.Audit,
 	})
 }

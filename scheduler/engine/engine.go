@@ -78,9 +78,9 @@ type Options struct {
 	BeforeElection func(ctx context.Context)
 	// SeenByFormerPeers, if not nil, returns what schedulers outside the election have seen. It must not block.
 	SeenByFormerPeers func() []api.SeenEntry
-	// Accept returns the records and events with which an older journal continues, and their new incarnation. It is
+	// Accept returns the records and events with which an older journal continues, and what that does. It is
 	// required for AcceptJournal.
-	Accept func(Acceptance) (entry *record.Entry, incarnation string, err error)
+	Accept func(Acceptance) (*record.Entry, api.AcceptedJournal, error)
 	// BeforeStepDown, if not nil, is called before this scheduler steps down, while it can still write, so that it can
 	// save pending state.
 	BeforeStepDown func(ctx context.Context)

@@ -39,7 +39,8 @@ const (
 // Acceptance asks for the entry with which an older journal continues.
 type Acceptance struct {
 	Journal *View
-	Memory  *View // the same as Journal, unless this scheduler has kept a newer state
+	Memory  *View           // the same as Journal, unless this scheduler has kept a newer state
+	Seen    []api.SeenEntry // by all schedulers
 	// WrittenAt is the time of the journal's last entry, in Unix ms like Now.
 	WrittenAt, Now int64
 	Actor          string
@@ -198,13 +199,14 @@ func (l *leadership) awaitCompleteJournal(ctx context.Context) error {
 // accept appends the entry that begins a new incarnation from an older journal.
 func (l *leadership) accept(ctx context.Context, older *View, r *acceptRequest) (none api.AcceptedJournal, err error) {
 	e := l.e
-	entry, incarnation, err := e.opts.Accept(Acceptance{
+	entry, accepted, err := e.opts.Accept(Acceptance{
 		Journal: older, Memory: e.View(), WrittenAt: e.replica.at, Now: e.now().UnixMilli(),
-		Actor: r.actor, Audit: r.audit,
+		Actor: r.actor, Audit: r.audit, Seen: l.seenByAll(),
 	})
 	if err != nil {
 		return none, err
 	}
+	incarnation := accepted.Incarnation
 	leaderships, err := proto.Marshal(&record.Leaderships{Incarnation: incarnation, FirstIndex: l.position.Index})
 	if err != nil {
 		return none, err
@@ -222,8 +224,8 @@ func (l *leadership) accept(ctx context.Context, older *View, r *acceptRequest) 
 		return none, err
 	}
 	e.log.Warn("accepted the older journal; tasks that it does not know will be killed", "by", r.actor,
-		"index", older.Index, "incarnation", incarnation)
-	return api.AcceptedJournal{Incarnation: incarnation, Index: older.Index}, nil
+		"index", older.Index, "incarnation", incarnation, "kept", accepted.Kept, "warnings", accepted.Warnings)
+	return accepted, nil
 }
 
 // AcceptJournal gives up the entries that the journal lacks, and continues from it as from a restored backup. Only the

@@ -35,6 +35,7 @@ type Restored struct {
 	// does a restore by an earlier version.
 	Secret           []byte `protobuf:"bytes,20,opt,name=secret,proto3" json:"secret,omitempty"`
 	RecordsInstances bool   `protobuf:"varint,21,opt,name=records_instances,proto3" json:"records_instances,omitempty"` // that of the backup's Leader
+	KeptNewest       bool   `protobuf:"varint,22,opt,name=kept_newest,proto3" json:"kept_newest,omitempty"`             // the restore has kept the facts of the cluster's newest state
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -114,6 +115,13 @@ func (x *Restored) GetSecret() []byte {
 func (x *Restored) GetRecordsInstances() bool {
 	if x != nil {
 		return x.RecordsInstances
+	}
+	return false
+}
+
+func (x *Restored) GetKeptNewest() bool {
+	if x != nil {
+		return x.KeptNewest
 	}
 	return false
 }
@@ -309,7 +317,7 @@ var File_scheduler_record_state_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/state.proto\x12\x11perigee.record.v1\"\xc2\x01\n" +
+	"\x1cscheduler/record/state.proto\x12\x11perigee.record.v1\"\xe4\x01\n" +
 	"\bRestored\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
@@ -317,7 +325,8 @@ const file_scheduler_record_state_proto_rawDesc = "" +
 	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
 	"\x06secret\x18\x14 \x01(\fR\x06secret\x12,\n" +
-	"\x11records_instances\x18\x15 \x01(\bR\x11records_instances\"%\n" +
+	"\x11records_instances\x18\x15 \x01(\bR\x11records_instances\x12 \n" +
+	"\vkept_newest\x18\x16 \x01(\bR\vkept_newest\"%\n" +
 	"\x05Trust\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\aR\x06digestJ\x04\b\x02\x10\x06\"r\n" +
 	"\n" +

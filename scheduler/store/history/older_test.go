@@ -26,8 +26,8 @@ func TestMarkOutlastsAnOlderJournal(t *testing.T) {
 		require.Equal(p, api.SeenEntry{
 			In: api.SeenInHistory, Incarnation: entry(60).Incarnation, Index: 60, Leadership: "first",
 		}, stored)
-		require.Equal(p, stored.Incarnation, PeekIncarnation(p.Context(), s.URL, s.Cluster))
-		require.Empty(p, PeekIncarnation(p.Context(), s.URL, "another cluster"))
+		require.Equal(p, stored.Incarnation, PeekLast(p.Context(), s.URL, s.Cluster).Incarnation)
+		require.Empty(p, PeekLast(p.Context(), s.URL, "another cluster"))
 
 		s.Record(ledBy(entry(70), first, &record.Leadership{Id: "on the copy", Index: 16}))
 		s.writeAll()

@@ -6,14 +6,16 @@ import (
 	"net/url"
 
 	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
-// PeekIncarnation returns the incarnation that a cluster's history has stored last. It returns "" if there is none, or
+// PeekLast returns the entry that a cluster's history has stored last. It returns the zero value if there is none, or
 // if the history cannot be read. It creates and changes nothing.
-func PeekIncarnation(ctx context.Context, address, cluster string) (incarnation string) {
+func PeekLast(ctx context.Context, address, cluster string) (last api.SeenEntry) {
 	d, err := dialectOf(address)
 	if err != nil {
-		return ""
+		return last
 	}
 	s := &store{dialect: d}
 	switch d := d.(type) {
@@ -24,13 +26,17 @@ func PeekIncarnation(ctx context.Context, address, cluster string) (incarnation 
 		name := url.URL{Scheme: "file", Path: d.path, RawQuery: "mode=rw"}
 		s.read, err = sql.Open("sqlite", name.String())
 		if err != nil {
-			return ""
+			return last
 		}
 	}
 	defer s.read.Close()
 	_ = s.withReader(ctx, func(r *reader) error {
-		return r.queryRow(ctx, `SELECT i.name FROM mark m JOIN incarnations i ON i.n = m.incarnation
-			WHERE EXISTS (SELECT 1 FROM meta WHERE name = 'cluster' AND value = ?)`, cluster).Scan(&incarnation)
+		const ofCluster = ` WHERE EXISTS (SELECT 1 FROM meta WHERE name = 'cluster' AND value = ?)`
+		m, err := scanMark(r.queryRow(ctx, selectMark+ofCluster, cluster))
+		if err == nil {
+			last = m.last()
+		}
+		return err
 	})
-	return incarnation
+	return last
 }

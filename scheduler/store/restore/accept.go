@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
@@ -15,6 +16,7 @@ import (
 type Acceptance struct {
 	Journal *contents.State
 	Memory  *contents.State // the newest state that the scheduler has; it may be the journal's
+	Seen    []api.SeenEntry // by all schedulers
 	MadeAt  int64           // of the journal's last entry, in Unix ms
 	At      int64
 	By      string
@@ -23,19 +25,19 @@ type Acceptance struct {
 
 // Accept returns the changes that restore a journal onto itself, as one entry without a position. Like any restore, it
 // keeps some facts of the state that it replaces, which is the memory.
-func Accept(a Acceptance) (entry *record.Entry, incarnation string, err error) {
-	taken := Incarnations(a.Journal, nil)
+func Accept(a Acceptance) (entry *record.Entry, result api.AcceptedJournal, err error) {
+	incarnation, taken := "", Incarnations(a.Journal, nil)
 	for incarnation == "" || taken[incarnation] {
 		incarnation = NewIncarnation()
 	}
 	inc := core.Restoration{Incarnation: incarnation, At: a.At, By: a.By, Index: a.Journal.Index, MadeAt: a.MadeAt}
-	kept, err := keep(a.Journal, a.Memory, inc)
+	kept, err := keep(a.Journal, a.Memory, inc, witnesses{seen: a.Seen})
 	if err != nil {
-		return nil, "", err
+		return nil, result, err
 	}
-	next, events, err := Begin(kept.state, inc)
+	next, events, err := Begin(kept.state, kept.Restoration)
 	if err != nil {
-		return nil, "", err
+		return nil, result, err
 	}
 	for _, e := range events {
 		if e.Type == "scheduler.restored" {
@@ -49,11 +51,15 @@ func Accept(a Acceptance) (entry *record.Entry, incarnation string, err error) {
 	for _, e := range events {
 		encoded, err := proto.Marshal(e)
 		if err != nil {
-			return nil, "", err
+			return nil, result, err
 		}
 		entry.Events = append(entry.Events, encoded)
 	}
-	return entry, incarnation, nil
+	r := restorer{Options: Options{State: a.Journal}, plan: new(Plan), isLive: true}
+	r.warnOfLosses(kept)
+	return entry, api.AcceptedJournal{
+		Incarnation: incarnation, Index: a.Journal.Index, Kept: kept.notes, Warnings: r.plan.Warnings,
+	}, nil
 }
 
 // difference returns the entry that turns one state into another.

@@ -27,8 +27,20 @@ var keepRules = []func(*keeper){
 	keepFinishedRuns,
 	keepPauses,
 	keepInterruptedCommands,
-	keepAttachments,
+	onlyFromNewest(keepAttachments),
 	keepUpstreams,
+}
+
+// onlyFromNewest hides an outdated later state from a rule that would settle a question by it, and wrongly.
+func onlyFromNewest(rule func(*keeper)) func(*keeper) {
+	return func(k *keeper) {
+		later := k.later
+		if !k.KeptNewest {
+			k.later = nil
+		}
+		rule(k)
+		k.later = later
+	}
 }
 
 // keeper adds facts of the replaced journal to the state of a backup. All of its states are migrated.
@@ -39,6 +51,7 @@ type keeper struct {
 	// replaced is any readable state of the same cluster, even an older one. Rules run only if there is one.
 	replaced *contents.State
 	// later is replaced if that continues the backup, and otherwise nil. Only then does a missing record mean anything.
+	// More may have happened after it, unless KeptNewest is set.
 	later *contents.State
 
 	notes   []string      // for Plan.Kept
@@ -47,7 +60,7 @@ type keeper struct {
 }
 
 // keep applies keepRules to a copy of a backup. replaced may be nil.
-func keep(backup, replaced *contents.State, inc core.Restoration) (*keeper, error) {
+func keep(backup, replaced *contents.State, inc core.Restoration, w witnesses) (*keeper, error) {
 	state, err := backup.Migrated()
 	if err != nil {
 		return nil, err
@@ -62,6 +75,7 @@ func keep(backup, replaced *contents.State, inc core.Restoration) (*keeper, erro
 	}
 	if continues(replaced, backup) {
 		k.later = k.replaced
+		k.KeptNewest = isNewest(replaced, backup, w)
 	}
 	for _, rule := range keepRules {
 		rule(k)
@@ -107,7 +121,7 @@ func isSameCluster(a, b *contents.State) bool {
 func continues(s, backup *contents.State) bool {
 	incarnation := backup.Cluster().GetIncarnation()
 	if s.Cluster().GetIncarnation() == incarnation {
-		return s.Index >= backup.Index
+		return !journalOf(s).Lacks(journalOf(backup).Last())
 	}
 	return slices.ContainsFunc(s.Cluster().GetRestores(), func(r *record.Restored) bool {
 		return r.Incarnation == incarnation && r.Index >= backup.Index

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
@@ -76,7 +77,7 @@ func isScheduled(run *record.Run) bool { return run.Instant != 0 && !strings.Con
 type runKeeper struct {
 	*keeper
 	old, newer runIndex
-	firstLost  map[string]int64 // by job: the earliest scheduled time of a lost run
+	firstLost  map[string]int64 // by job: the earliest scheduled time that is left to the schedule
 	ended      []string
 }
 
@@ -191,12 +192,22 @@ func (r *runKeeper) isKnown(key string) bool {
 
 const lostReason = "it began after the restored backup"
 
-// dropLost leaves the times of lost runs to their schedules. One in a group counts as cancelled, so that the group
-// neither waits for it nor succeeds without it.
+// dropLost leaves the times of lost runs to their schedules, unless that would repeat a later run too. One in a group
+// counts as cancelled, so that the group neither waits for it nor succeeds without it.
 func (r *runKeeper) dropLost() {
+	lastEnded := map[string]int64{} // by job: the latest scheduled time whose run has ended
+	for key := range r.newer.families {
+		if run := r.newer.runs[key]; run != nil && hasEnded(run) && isScheduled(run) {
+			lastEnded[run.Job] = max(lastEnded[run.Job], run.Instant)
+		}
+	}
 	for key := range r.newer.families {
 		run := r.newer.runs[key]
 		if hasEnded(run) || r.isKnown(key) || r.laterJob(run.Job) == nil {
+			continue
+		}
+		if isScheduled(run) && run.Instant < lastEnded[run.Job] {
+			r.decideOvertaken(run)
 			continue
 		}
 		if first, ok := r.firstLost[run.Job]; isScheduled(run) && (!ok || run.Instant < first) {
@@ -217,6 +228,22 @@ func (r *runKeeper) dropLost() {
 	}
 }
 
+// decideOvertaken applies the policy for missed runs to a lost run whose schedule has moved past it.
+func (r *runKeeper) decideOvertaken(run *record.Run) {
+	r.takeParameters(run)
+	deploy := recordOf[*record.Deploy](r.state, record.DeployKey(run.Job, run.Deploy))
+	spec, err := api.ParseSpec(deploy.GetSpec())
+	if err != nil || spec.Schedule == nil || spec.Schedule.MissedAfterRestore() == api.MissedSkip {
+		r.cancel(run, lostReason)
+		return
+	}
+	r.put(record.KeyOf(run), &record.Run{
+		Job: run.Job, Id: run.Id, Deploy: run.Deploy, State: record.RunState_RUN_STATE_WAITING,
+		Instant: run.Instant, Since: run.Since, Zone: run.Zone, CreatedAt: run.CreatedAt,
+		Parameters: run.Parameters, Shared: run.Shared, Priority: run.Priority, Retries: run.Retries,
+	})
+}
+
 // cancel stores an unfinished run as cancelled, without its tasks, and counts that in its group.
 func (r *runKeeper) cancel(unfinished *record.Run, reason string) {
 	run := proto.CloneOf(unfinished)
@@ -233,12 +260,7 @@ func (r *runKeeper) cancel(unfinished *record.Run, reason string) {
 // takeFinished takes the runs that have both begun and ended since the backup.
 func (r *runKeeper) takeFinished() {
 	for key := range r.newer.families {
-		run := r.newer.runs[key]
-		if r.old.runs[key] != nil || !hasEnded(run) {
-			continue
-		}
-		first, hasLost := r.firstLost[run.GetJob()]
-		if isUndecided := hasLost && isScheduled(run) && run.Instant > first; !isUndecided {
+		if r.old.runs[key] == nil && hasEnded(r.newer.runs[key]) {
 			r.takeFamily(key)
 		}
 	}

@@ -100,6 +100,26 @@ func TestKeep_ScheduledTimesThatHaveRun(t *testing.T) {
 	require.Equal(t, []string{loadJob + "/" + id(second)}, after.started(second.Add(10*time.Minute)))
 }
 
+func TestKeep_ScheduledRunsThatHaveOvertakenALostOne(t *testing.T) {
+	t.Parallel()
+	first := backupTime.Truncate(time.Hour).Add(time.Hour).UTC()
+	last := first.Add(2 * time.Hour)
+	id := func(at time.Time) string { return at.Format("20060102T150405Z") }
+	for missed, want := range map[string][]string{"all": {loadJob + "/" + id(first)}, "skip": nil} {
+		spec := `"kind":"cron","schedule":{"cron":"@every 1h","overlap":"allow","missed":"` + missed + `"}`
+		backup, later := newWorld(t), newWorld(t)
+		backup.job(loadJob, spec)
+		later.job(loadJob, spec, func(j *record.Job) { j.DecidedThrough = last.Unix() })
+		later.addRun(&record.Run{Job: loadJob, Id: id(first), Instant: first.Unix(), State: runActive})
+		for _, at := range []time.Time{first.Add(time.Hour), last} {
+			later.addRun(&record.Run{Job: loadJob, Id: id(at), Instant: at.Unix(), State: runSucceeded})
+		}
+		after, _ := backup.restoreOver(later)
+		require.Contains(t, after.runStates(), id(last)+" SUCCEEDED")
+		require.Equal(t, want, after.started(last.Add(10*time.Minute)), missed)
+	}
+}
+
 func TestKeep_Pauses(t *testing.T) {
 	t.Parallel()
 	backup, later := newWorld(t), newWorld(t)

@@ -17,20 +17,27 @@ import (
 const maxNamed = 20
 
 func (r *restorer) warnOfLosses(k *keeper) {
-	isLost := k.later == nil
+	isLost := !k.KeptNewest
 	if k.LeavesVolumes {
 		r.warnOfLeftVolumes()
 	} else if isLost {
 		r.warnOfVolumes()
 	}
 	if isLost {
-		r.warnOfRuns()
+		r.warnOfRuns(k.state)
 		r.warnOfCredentials()
-	} else {
-		r.warnOfRepeatedTasks(k)
 	}
+	r.warnOfRepeatedTasks(k)
 	r.warnOfStoppedRuns(k.state)
 	r.warnOfForgottenTeardowns(k)
+}
+
+// deadline ends the advice of a warning.
+func (r *restorer) deadline() string {
+	if r.isLive {
+		return " now"
+	}
+	return " before you start the schedulers"
 }
 
 func (r *restorer) warnOfLeftVolumes() {
@@ -67,30 +74,30 @@ func (r *restorer) warnOfVolumes() {
 	}
 	slices.Sort(instances)
 	r.warn("if a `perigee volume exec` was interrupted since the backup, these may start on half-written data, "+
-		"because the last task on their volumes is unknown: %s. In that case, repair the data on the agent "+
-		"before you start the schedulers", strings.Join(slices.Compact(instances), ", "))
+		"because the last task on their volumes is unknown: %s. In that case, repair the data on the agent%s",
+		strings.Join(slices.Compact(instances), ", "), r.deadline())
 }
 
-func (r *restorer) warnOfRuns() {
+func (r *restorer) warnOfRuns(state *contents.State) {
 	isInMesos := map[string]bool{} // by task
 	if r.view != nil {
 		for _, t := range r.view.Tasks {
 			isInMesos[t.ID] = true
 		}
 	}
-	runs := matchingRuns(r.State, func(run *record.Run, _ *record.Deploy) bool {
+	runs := matchingRuns(state, func(run *record.Run, _ *record.Deploy) bool {
 		return !hasEnded(run) && !isInMesos[run.Task]
 	})
 	if len(runs) > 0 {
 		r.warn("these runs may run again if they have ended since the backup: %s. "+
-			"Check that they can be repeated before you start the schedulers", listRuns(runs))
+			"Check that they can be repeated%s", listRuns(runs), r.deadline())
 	}
 }
 
 func (r *restorer) warnOfRepeatedTasks(k *keeper) {
 	if len(k.setBack) > 0 {
 		r.warn("these runs have moved to a deploy that the backup lacks, so their finished tasks run again: %s. "+
-			"Check that they can be repeated before you start the schedulers", listRuns(k.setBack))
+			"Check that they can be repeated%s", listRuns(k.setBack), r.deadline())
 	}
 }
 

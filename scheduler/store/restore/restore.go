@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
@@ -37,6 +38,8 @@ type Options struct {
 	State  *contents.State // from the backup
 	Header backup.Header
 	By     string // user who restores
+	// History is the last entry in the cluster's history, or the zero value if that is unknown.
+	History api.SeenEntry
 	// Replace allows replacing a journal that is not empty. Its content is first saved to a backup in the
 	// directory SaveTo.
 	Replace bool
@@ -114,6 +117,7 @@ type restorer struct {
 	events   []*record.Event
 	survey   mesos.Survey // zero if Mesos was not queried
 	view     *MesosView
+	isLive   bool // the schedulers keep running
 }
 
 // prepare computes the plan without changing anything.
@@ -141,14 +145,14 @@ func (r *restorer) prepare(ctx context.Context) error {
 		r.warn("a cluster with another name does not get the keys of running tasks: their routing, uploads, identity " +
 			"and exec fail until they are replaced. To keep them working, restore under the old name")
 	}
-	kept, err := keep(r.State, r.replacedState(), inc)
+	kept, err := keep(r.State, r.replacedState(), inc, witnesses{seen: []api.SeenEntry{r.History}, mesos: r.view})
 	if err != nil {
 		return err
 	}
 	r.plan.Kept = kept.notes
 	r.warnOfLosses(kept)
 	r.plan.Incarnation = inc.Incarnation
-	r.next, r.events, err = Begin(kept.state, inc)
+	r.next, r.events, err = Begin(kept.state, kept.Restoration)
 	if err != nil {
 		return err
 	}

@@ -35,8 +35,10 @@ func (r *restorer) warnOfStoppedRuns(state *contents.State) {
 
 // warnOfForgottenTeardowns names the runs that began after the backup, whose resources nothing will remove.
 func (r *restorer) warnOfForgottenTeardowns(k *keeper) {
-	if k.later == nil {
+	if !k.KeptNewest {
 		r.warnOfWorkflowsWithTeardowns()
+	}
+	if k.later == nil {
 		return
 	}
 	runs := slices.DeleteFunc(matchingRuns(k.later, core.HasUnfinishedTeardown), func(run *record.Run) bool {
