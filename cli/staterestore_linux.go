@@ -71,6 +71,7 @@ func restoreState(a *app, cmd *cobra.Command, c *config.Server, f restoreFlags, 
 	o := restore.Options{
 		Config: c, Log: newLogger(a.Err, c.Log), Version: build.Version, Mesos: daemon.MesosOptions, State: state,
 		Header: h, By: actor(), Replace: f.replace, SaveTo: restore.SaveDir(path),
+		History:   daemon.LastInHistory(cmd.Context(), c),
 		AsCluster: f.cluster != "", NewFramework: f.newFramework, Offline: f.offline, DryRun: f.dryRun,
 		Confirm: func(p *restore.Plan) error {
 			if !a.isJSON() {
@@ -113,12 +114,7 @@ func printRestorePlan(o *output, p *restore.Plan, verbose bool) {
 	if p.Framework != "" {
 		fmt.Fprintf(out, "Framework  %s\n", p.Framework)
 	}
-	for _, kept := range p.Kept {
-		fmt.Fprintf(out, "Keeps      %s\n", plain.Line(kept))
-	}
-	for _, w := range p.Warnings {
-		fmt.Fprintln(out, o.paint(yellow, "warning:"), plain.Line(w))
-	}
+	printKept(o, p.Kept, p.Warnings)
 	fmt.Fprintln(out)
 	printOutlook(out, p, verbose)
 }
