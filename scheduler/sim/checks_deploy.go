@@ -236,7 +236,8 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 		var missing []uint32
 		for _, i := range instancesOf(j) {
 			s := slot{j.Key, i}
-			isExcused := c.isEarlierDamage(s, d) || c.stoppedSince(s, d) || c.joinedSince(s, d) || c.isBeyondCapacity(s, d)
+			isExcused := c.isEarlierDamage(s, d) || c.stoppedSince(s, d) || c.joinedSince(s, d) ||
+				c.isBeyondCapacity(s, d) || c.isOnFullAgent(s, d)
 			if !c.servesOn(s, d) && !isExcused {
 				missing = append(missing, i)
 			}
@@ -294,6 +295,16 @@ func (c *checks) isBeyondCapacity(s slot, d *record.Deploy) bool {
 	}
 	hadAgent := func(t *record.Task) bool { return t.LaunchedAt != 0 && t.LaunchedAt < d.EndedAt }
 	return !slices.ContainsFunc(c.w.journal.live.slots[s], hadAgent)
+}
+
+// isOnFullAgent reports whether a rollback has waited for room for a per-agent instance as long as it must, and says so.
+func (c *checks) isOnFullAgent(s slot, d *record.Deploy) bool {
+	const wait = 30_000 // in ms, from the manual
+	if d.Kind != record.DeployKind_DEPLOY_KIND_ROLLBACK || !c.specOf(d).PerAgent || d.Reason == "" {
+		return false
+	}
+	hasWaited := func(t *record.Task) bool { return t.LaunchedAt == 0 && d.EndedAt-t.CreatedAt >= wait }
+	return slices.ContainsFunc(c.w.journal.live.slots[s], hasWaited)
 }
 
 // checkUnavailable tracks the serving instances that were stopped for a deploy, until they serve again. Their number

@@ -27,6 +27,7 @@ const (
 	withImages       Feature = "images"
 	withRunResources Feature = "run-resources"
 	withSecrets      Feature = "secrets"
+	withStageUsers   Feature = "stage-users"
 	withVolumes      Feature = "volumes"
 
 	withFailingTasks Feature = "failing-tasks"

@@ -37,6 +37,9 @@ var requestKinds = []action{
 	{"secret", withSecrets, 6, send((*users).secretOp)},
 	{"identity", withIdentity, 4, send((*users).identityOp)},
 	{"webhook", "webhooks", 5, send((*users).webhookOp)},
+	{"switch users", withStageUsers, 2, send(func(u *users) core.Op {
+		return core.SwitchUsers{Stages: []string{api.JobKey(u.anyJob()).Scope()}}
+	})},
 	{"administer", "administration", 8, send((*users).adminOp)},
 }
 

@@ -183,6 +183,9 @@ func (w *world) config() core.Config {
 	if w.uses(withPreemption) {
 		cfg.PreemptAfter = []int64{5_000, 5_000, 60_000}[w.opts.Seed%3]
 	}
+	if isUpgraded := w.journal.index > 0; isUpgraded && w.has(withStageUsers) { // the first leader's stages have none
+		cfg.UserIDs = admit.IDRange{First: 70000, Last: 99999}
+	}
 	return cfg
 }
 

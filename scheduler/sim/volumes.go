@@ -88,6 +88,15 @@ func (u *users) actOnVolume() {
 	}
 }
 
+// chooseVolumes keeps each instance that waits for a choice on the volume that it has.
+func (u *users) chooseVolumes() {
+	for _, v := range u.w.journal.volumes() {
+		if v.AwaitsChoice() {
+			u.submit(core.ReattachVolume{ID: v.Id})
+		}
+	}
+}
+
 // resetAgent reboots a machine, whose agent returns with a new ID.
 func (w *world) resetAgent() {
 	a := w.pickBusyAgent()
