@@ -36,7 +36,7 @@ func startSchedulerProcess(t *testing.T) string {
 	p, err := program.Start(dir, "scheduler", perigee, "scheduler", "--config", os.DevNull,
 		"--api-listen", "127.0.0.1:0", "--mesos-master", testport.Closed(t),
 		"--journal-url", "file://"+filepath.Join(dir, "journal"), "--history-url", "none", "--defaults-user", "nobody",
-		"--limits-requests", "0")
+		"--limits-requests", "0", "--new-cluster") // no Mesos can confirm that
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
