@@ -32,15 +32,12 @@ func WatchTermination() *Termination {
 // Close stops watching.
 func (t *Termination) Close() { signal.Stop(t.received) }
 
-// WasSignaled reports whether a signal was sent before the call. It takes microseconds. Unless it isThorough, which
-// reads a file for each thread, it misses a signal whose thread was preempted at the very start of its handler.
-func (t *Termination) WasSignaled(isThorough bool) bool {
+// WasSignaled reports whether a signal was sent before the call.
+func (t *Termination) WasSignaled() bool {
 	if len(t.received) > 0 || isTerminationPending() {
 		return true
 	}
-	if isThorough {
-		awaitSignalHandlers()
-	}
+	awaitSignalHandlers()
 	flush := make(chan os.Signal, 1)
 	signal.Notify(flush, TerminationSignals...)
 	signal.Stop(flush) // returns once the queue is empty
