@@ -114,7 +114,8 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 		t.volumes[len(t.volumes)-1].unknown = &last
 		return nil // openVolumes fails once it has checked the others, so that one decision settles all
 	}
-	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil && t.definition.User == nil // or the stage was switched
+	wasStageSwitched := t.definition.User != nil && !v.BelongsTo(t.user)
+	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil && !wasStageSwitched
 	if t.isConfined() {
 		v.Initial = new(rootfs.VolumeDir(path, t.user))
 	}

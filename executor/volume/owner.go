@@ -36,6 +36,12 @@ func (v *Volume) Prepare(ctx context.Context, user process.User, inImage bool) e
 	return nil
 }
 
+// BelongsTo reports whether a user owns the directory of the data, which is the last file to change its owner.
+func (v *Volume) BelongsTo(user process.User) bool {
+	info, err := v.root.Lstat(api.VolumeData)
+	return err == nil && info.Sys().(*syscall.Stat_t).Uid == user.UID
+}
+
 // restrict closes the volume's directory, which Mesos leaves open to all users of the agent.
 func (v *Volume) restrict(user process.User, inImage bool) error {
 	if os.Getuid() != 0 {
