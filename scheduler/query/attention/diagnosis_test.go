@@ -23,11 +23,12 @@ func TestEveryReasonHasADiagnosis(t *testing.T) {
 	}
 	paths, err := filepath.Glob("problems*.go")
 	require.NoError(t, err)
-	for _, path := range append(paths, "../../verify/sources/attention.go") {
+	for _, path := range append(paths, "../../verify/sources/attention.go", "../../exposure/exposure.go") {
 		for n := range ast.Preorder(parse(path)) {
 			fields := fieldsSetBy(n)
 			if reason, ok := fields["Reason"].(*ast.SelectorExpr); ok {
-				require.Contains(t, fields, "Diagnosis", "%s lacks a diagnosis", fset.Position(n.Pos()))
+				isExposure := fields["Problem"] != nil && fields["Choices"] != nil // Exposure.Attention makes one of these
+				require.True(t, isExposure || fields["Diagnosis"] != nil, "%s lacks a diagnosis", fset.Position(n.Pos()))
 				diagnosed[reason.Sel.Name] = true
 			}
 		}
