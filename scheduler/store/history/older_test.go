@@ -19,7 +19,9 @@ func ledBy(d engine.Durable, leaderships ...*record.Leadership) engine.Durable {
 func TestMarkOutlastsAnOlderJournal(t *testing.T) {
 	onBoth(t, func(p *env) {
 		first := &record.Leadership{Id: "first", Index: 1}
-		s := p.start()
+		s, err := p.open()
+		require.NoError(p, err)
+		defer s.Close()
 		s.Record(ledBy(entry(60), first))
 		s.writeAll()
 		stored := s.Last()
