@@ -212,11 +212,12 @@ func (c *journalReader) apply(entries []entry) {
 // record. The states of these tests need only one group for that.
 func (c *journalReader) isMigration(entries []entry) bool {
 	before, last := c.history[record.KeyCluster], entries[len(entries)-1]
-	if len(before) == 0 || len(last.Puts) == 0 || len(last.Events) > 0 {
+	i := slices.IndexFunc(last.Puts, func(p *record.Put) bool { return p.Key == record.KeyCluster })
+	if len(before) == 0 || i < 0 || len(last.Events) > 0 {
 		return false
 	}
-	put, after := last.Puts[len(last.Puts)-1], new(record.Cluster)
-	return put.Key == record.KeyCluster && proto.Unmarshal(put.Value, after) == nil &&
+	after := new(record.Cluster)
+	return proto.Unmarshal(last.Puts[i].Value, after) == nil &&
 		after.RecordVersion > before[len(before)-1].record.(*record.Cluster).RecordVersion
 }
 
