@@ -148,17 +148,63 @@ func TestLastRelease_GoBack(t *testing.T) {
 	backups := w.upgradeBackups()
 	require.Len(t, backups, 1)
 
-	for _, s := range w.schedulers {
-		s.end(syscall.SIGTERM)
-		s.args[slices.Index(s.args, "--journal-url")+1] += "-back"
-	}
-	w.restore(released, backups[0])
-	w.startAll(released)
+	w.goBack(released, backups[0])
 	w.awaitReady(web, 3)
 	requireSameTasks()
 	job, err := w.leader().Job(t.Context(), idle)
 	require.NoError(t, err)
 	require.Equal(t, "true", job.Spec.Command)
+}
+
+// goBack restores a backup into a new journal, and starts a release on it.
+func (w *world) goBack(released, backup string) {
+	w.Helper()
+	for _, s := range w.schedulers {
+		s.end(syscall.SIGTERM)
+		s.args[slices.Index(s.args, "--journal-url")+1] += "-back"
+	}
+	w.restore(released, backup)
+	w.startAll(released)
+}
+
+// The release's executors leave no record on a volume, so only the replaced journal knows of the second version.
+func TestLastRelease_RestoreKeepsAnOldVersionOffNewerData(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	w := beginOnRelease(t, released)
+	w.stopWrites()
+	w.storeSecret()
+	w.useVolume(1)
+	backup := w.saveBackup()
+	w.useVolume(2)
+
+	w.upgradeFrom(backup)
+	volumes, err := w.leader().Volumes(t.Context(), client.VolumeFilter{})
+	require.NoError(t, err)
+	require.Len(t, volumes.Items, 1)
+	require.Contains(t, volumes.Items[0].Problem, "perigee volume accept "+volumes.Items[0].ID)
+	w.useVolume(2)
+}
+
+// The record on the volume is of the second version, although the release has since started the third.
+func TestLastRelease_VolumeOpensAfterGoingBackAndForth(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	w := beginOnRelease(t, released)
+	w.stopWrites()
+	w.storeSecret()
+	w.useVolume(1)
+	w.upgradeAll()
+	w.useVolume(2)
+
+	w.goBack(released, w.upgradeBackups()[0])
+	w.useVolume(3)
+	w.upgradeAll()
+	w.useVolume(4)
 }
 
 func releaseDir() string { return filepath.Join(built.dir, program.UniqueName("release")) }

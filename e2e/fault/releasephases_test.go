@@ -100,9 +100,17 @@ func (w *world) upgradeStopped() {
 }
 
 // upgradeByRestore lets this version restore a backup that the schedulers' version has made.
-func (w *world) upgradeByRestore() {
+func (w *world) upgradeByRestore() { w.upgradeFrom(w.saveBackup()) }
+
+// saveBackup returns a backup that the leader's version has made.
+func (w *world) saveBackup() string {
 	leader, backup := w.leader(), filepath.Join(w.TempDir(), "backup")
 	require.NoError(w, program.Command(".", nil, leader.binary, "state", "backup", backup, "--api", leader.url))
+	return backup
+}
+
+// upgradeFrom replaces the journal with a backup, and starts this version on it.
+func (w *world) upgradeFrom(backup string) {
 	for _, s := range w.schedulers {
 		s.end(syscall.SIGTERM)
 	}
