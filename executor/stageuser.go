@@ -39,8 +39,8 @@ type accountNamespace struct {
 	mounts *os.File            // the namespace's mount table, which signals its changes
 }
 
-// provideAccount gives a task with its stage's user an entry in /etc/passwd, with the sandbox as its home.
-func (t *task) provideAccount() (err error) {
+// enterAccountNamespace moves a task with its stage's user into a namespace in which it can have an account.
+func (t *task) enterAccountNamespace() (err error) {
 	if t.definition.User == nil {
 		return nil
 	}
@@ -52,14 +52,20 @@ func (t *task) provideAccount() (err error) {
 		return err
 	}
 	t.thread = t.accounts.thread
-	return t.thread.Do(func() error {
-		for _, v := range t.volumes { // root in an image may have left a setuid program
-			if err := rootfs.IgnoreSetuid(filepath.Join(t.containerSandbox(), api.VolumeDir(v.Name))); err != nil {
-				return err
-			}
+	return nil
+}
+
+// provideAccount gives the stage's user an entry in /etc/passwd, with the sandbox as its home. It runs on t.thread.
+func (t *task) provideAccount() error {
+	if t.accounts == nil {
+		return nil
+	}
+	for _, v := range t.volumes { // root in an image may have left a setuid program
+		if err := rootfs.IgnoreSetuid(filepath.Join(t.containerSandbox(), api.VolumeDir(v.Name))); err != nil {
+			return err
 		}
-		return t.accounts.files.Show(rootfs.Account{User: t.user, Home: t.sandbox()})
-	})
+	}
+	return t.accounts.files.Show(rootfs.Account{User: t.user, Home: t.sandbox()})
 }
 
 // openAccountNamespace returns the namespace of the task's overlay, or else the one that the executor's tasks share.

@@ -266,7 +266,7 @@ func (t *task) provision(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := t.provideAccount(); err != nil {
+	if err := t.enterAccountNamespace(); err != nil {
 		return err
 	}
 	if err := t.writeSecrets(); err != nil {
@@ -277,6 +277,9 @@ func (t *task) provision(ctx context.Context) error {
 
 // finishFiles completes the files that the task sees, after its artifacts.
 func (t *task) finishFiles() error {
+	if err := t.provideAccount(); err != nil {
+		return err
+	}
 	if err := t.writeFiles(); err != nil {
 		return err
 	}
