@@ -33,6 +33,7 @@ func withTokens(o *daemon.Options) {
 }
 
 // onAllAddresses configures a scheduler with tokens, without TLS, and with its state in dir.
+// Its port is fixed, so its tests must not run in parallel.
 func onAllAddresses(dir, plainHTTP string) func(*daemon.Options) {
 	return func(o *daemon.Options) {
 		withTokens(o)
@@ -75,7 +76,7 @@ func attentionOf(t *testing.T, c *client.Client) (reasons []api.AttentionReason)
 	return reasons
 }
 
-func TestPlainHTTP_NeedsAChoice(t *testing.T) { bubble.Run(t, testPlainHTTP_NeedsAChoice) }
+func TestPlainHTTP_NeedsAChoice(t *testing.T) { bubble.RunSerial(t, testPlainHTTP_NeedsAChoice) }
 func testPlainHTTP_NeedsAChoice(t *testing.T) {
 	s, dir := beginGroup(t, 0), t.TempDir()
 	for range 2 {
@@ -121,7 +122,7 @@ func testPlainHTTP_NeedsAChoice(t *testing.T) {
 }
 
 // A package's upgrade may bring first_job, which must not lock out the users of an existing cluster.
-func TestPlainHTTP_OfAnEarlierRelease(t *testing.T) { bubble.Run(t, testPlainHTTP_OfAnEarlierRelease) }
+func TestPlainHTTP_OfAnEarlierRelease(t *testing.T) { bubble.RunSerial(t, testPlainHTTP_OfAnEarlierRelease) }
 func testPlainHTTP_OfAnEarlierRelease(t *testing.T) {
 	archives := releasedArchives(t, archivesWithBackups...)
 	r := &releasedState{T: t, dir: t.TempDir()}
