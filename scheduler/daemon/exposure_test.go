@@ -122,7 +122,9 @@ func testPlainHTTP_NeedsAChoice(t *testing.T) {
 }
 
 // A package's upgrade may bring first_job, which must not lock out the users of an existing cluster.
-func TestPlainHTTP_OfAnEarlierRelease(t *testing.T) { bubble.RunSerial(t, testPlainHTTP_OfAnEarlierRelease) }
+func TestPlainHTTP_OfAnEarlierRelease(t *testing.T) {
+	bubble.RunSerial(t, testPlainHTTP_OfAnEarlierRelease)
+}
 func testPlainHTTP_OfAnEarlierRelease(t *testing.T) {
 	archives := releasedArchives(t, archivesWithBackups...)
 	r := &releasedState{T: t, dir: t.TempDir()}
