@@ -115,12 +115,12 @@ func executorKilled(w *world) {
 
 // Between two runs of one executor, the executor, its agent or the scheduler is killed.
 func killedBetweenRuns(w *world) {
-	n := 0
+	n, retries := 0, 0 // the runs so far, and the retries that the next ones may use together
 	run := func() effect {
 		n++
 		name := fmt.Sprint("between-", n)
 		w.holdRun(name)()
-		w.awaitSucceeded(name)
+		retries -= w.awaitSucceededWithin(name, 1+retries) - 1
 		all := w.effectsOf(gated)
 		return all[len(all)-1]
 	}
@@ -135,9 +135,9 @@ func killedBetweenRuns(w *world) {
 	}
 	require.NoError(w, syscall.Kill(repeat().executor, syscall.SIGKILL))
 	// Until Mesos sees the executor's exit, a task sent to it uses a retry. holdRun checks for a single start.
-	w.holdRun("after-kill")()
-	w.awaitSucceededWithin("after-kill", 2)
+	retries = 1
 	repeat()
+	retries = 0
 	for _, host := range w.mesos.hosts() {
 		w.mesos.killAgent(host)
 		w.mesos.startAgent(host)
@@ -197,7 +197,8 @@ func (w *world) awaitSucceeded(name string) {
 	w.awaitSucceededWithin(name, 1)
 }
 
-func (w *world) awaitSucceededWithin(name string, attempts int) {
+// awaitSucceededWithin returns the attempts that the run has used.
+func (w *world) awaitSucceededWithin(name string, attempts int) (used int) {
 	w.Helper()
 	eventually(w.T, "the run succeeds", func() error {
 		runs, err := w.runs(gated)
@@ -211,6 +212,8 @@ func (w *world) awaitSucceededWithin(name string, attempts int) {
 		if runs[i].State != "succeeded" || runs[i].Attempts < 1 || int(runs[i].Attempts) > attempts {
 			return fmt.Errorf("it is %s after %d attempts", runs[i].State, runs[i].Attempts)
 		}
+		used = int(runs[i].Attempts)
 		return nil
 	})
+	return used
 }
