@@ -38,12 +38,29 @@ func (w *volumeWorld) backUp() string {
 	return file
 }
 
+func (w *volumeWorld) journalDir() string {
+	return filepath.Join(e2e.Built.Dir, "journal-"+w.scheduler.Name)
+}
+
 // restore replaces the scheduler's journal with a backup.
 func (w *volumeWorld) restore(backup string) {
 	w.Helper()
 	require.NoError(w, w.scheduler.End(w.Ctx, syscall.SIGKILL))
+	w.startFrom(backup)
+}
+
+// restoreAfterLoss is like restore, but nothing is left of the journal.
+func (w *volumeWorld) restoreAfterLoss(backup string) {
+	w.Helper()
+	require.NoError(w, w.scheduler.End(w.Ctx, syscall.SIGKILL))
+	require.NoError(w, os.RemoveAll(w.journalDir()))
+	w.startFrom(backup)
+}
+
+func (w *volumeWorld) startFrom(backup string) {
+	w.Helper()
 	w.Must("state", "restore", backup, "--config", os.DevNull, "--offline", "--replace", "--yes",
-		"--journal", "file://"+filepath.Join(e2e.Built.Dir, "journal-"+w.scheduler.Name))
+		"--journal", "file://"+w.journalDir())
 	require.NoError(w, w.scheduler.Start(w.Ctx, strings.TrimPrefix(w.URL, "http://")))
 }
 
@@ -61,7 +78,7 @@ func TestRestore_KeepsAnOldVersionOffNewerData(t *testing.T) {
 	awaitOutput(w.World, "starts v1 v2 v2 .", "logs", job+"/0")
 	require.Empty(t, w.onlyVolume().Problem)
 
-	w.restore(backup)
+	w.restoreAfterLoss(backup) // only the executor can notice
 	awaitOutput(w.World, "perigee volume accept "+id, "status", job)
 	w.Must("volume", "accept", "--yes", id)
 	awaitOutput(w.World, "starts v1 v2 v2 v1 .", "logs", job+"/0")
