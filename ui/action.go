@@ -46,6 +46,26 @@ type field struct {
 	Required          bool
 }
 
+// addAllActions registers the actions of all pages.
+func (s *Server) addAllActions() {
+	s.addAdminActions()
+	s.addAgentsActions()
+	s.addSchedulersActions()
+	s.addDeploygroupsActions()
+	s.addDeploysActions()
+	s.addGrantsActions()
+	s.addJobsActions()
+	s.addClusterActions()
+	s.addPoolsActions()
+	s.addRepositoriesActions()
+	s.addRunsActions()
+	s.addSecretsActions()
+	s.addTasksActions()
+	s.addQuotasActions()
+	s.addVolumesActions()
+	s.addWorkflowsActions()
+}
+
 // addActions registers actions for the objects at a path.
 func (s *Server) addActions(path string, actions ...*action) {
 	for _, a := range actions {

@@ -88,11 +88,8 @@ func (s *Server) addAgentPages() {
 		p.By = attributeNames(p.Agents, p.Summary.By)
 		return "Agents", p, v.addHeld(p)
 	})
-	s.addActions(areaRoute, holdActions(true)...) // registered before the page, since values may contain slashes
 	s.addPage(areaRoute, "area", func(v *visit) (string, any, error) { return v.loadArea(v.arg("agent")) })
 	s.addPage(agentRoute, "agent", func(v *visit) (string, any, error) { return v.loadAgent(v.arg("agent")) })
-	s.addActions(agentRoute, holdActions(false)...)
-	s.addActions("/ui/agents", bulkHoldActions()...)
 }
 
 // addHeld adds the held agents, those with tasks first. If the summary shows none, it sends no request.

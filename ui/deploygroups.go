@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"net/url"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -98,14 +97,6 @@ func (s *Server) addDeployGroupPages() {
 		p.explainFailure(v)
 		return "Deploy group " + g.ID, p, nil
 	})
-	s.addActions(deployGroupRoute, &action{name: "cancel", operation: "cancel-deploy-group", danger: true,
-		label:   "Cancel and roll back",
-		explain: "Ends the group. Jobs that it has deployed are rolled back, and those that it has created are removed.",
-		fields:  func(*visit) ([]field, error) { return []field{reasonField()}, nil },
-		do: func(v *visit, form url.Values) (string, string, error) {
-			_, err := v.CancelGroup(v.ctx(), v.arg("group"), form.Get("reason"), writeOptions())
-			return "The group is being cancelled.", "", err
-		}})
 }
 
 // groupLink names a deploy group. Path is "" if the visitor may not see the group, or it is no longer kept.
@@ -117,17 +108,4 @@ func (v *visit) GroupLink(id string) groupLink {
 		return groupLink{ID: id}
 	}
 	return groupLink{id, deployGroupPath(id)}
-}
-
-// selectedJobs returns the jobs of the deploy group in the path, or else those in the query.
-func (v *visit) selectedJobs() (jobs []string) {
-	if v.arg("group") == "" {
-		return v.r.URL.Query()["job"]
-	}
-	if g, err := v.Group(v.ctx(), v.arg("group")); err == nil { // otherwise, the action fails too
-		for _, m := range g.Members {
-			jobs = append(jobs, m.Job)
-		}
-	}
-	return jobs
 }

@@ -51,8 +51,6 @@ func (j *jobPage) Deploying() *api.Deploy {
 func (s *Server) addJobPages() {
 	s.addPage("/ui/jobs", "jobs", func(v *visit) (string, any, error) { return v.loadJobList() })
 	s.addPage(jobRoute, "job", func(v *visit) (string, any, error) { return v.loadJob() })
-	s.addActions(jobRoute, jobActions()...)
-	s.addActions("/ui/jobs", bulkJobActions()...)
 	s.router.HandleFunc(jobRoute+"/star", s.toggleStar).Methods(http.MethodPost)
 }
 

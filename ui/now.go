@@ -69,7 +69,6 @@ func (s *Server) addNowPages() {
 		}
 		return "Now", n, nil
 	})
-	s.addActions("/ui", holdWorkAction(), resumeWorkAction(), releaseQuarantineAction())
 }
 
 func (n *nowPage) loadSummary(v *visit) error {

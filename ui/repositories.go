@@ -1,8 +1,6 @@
 package ui
 
 import (
-	"net/url"
-
 	"github.com/perigee-sched/perigee/api"
 )
 
@@ -42,13 +40,4 @@ func (s *Server) addRepositoryPages() {
 			r, v.Who.Everything || p.MayAny(s.Role("check-repository"), r.Teams, r.Stages),
 		}, nil
 	})
-	s.addActions(repositoryRoute, &action{name: "check", operation: "check-repository", label: "Check now",
-		explain: "Fetches the newest commit and deploys it.",
-		do: func(v *visit, _ url.Values) (string, string, error) {
-			r, err := v.CheckRepository(v.ctx(), v.arg("repository"))
-			if err != nil {
-				return "", "", err
-			}
-			return "Checked " + r.Name + ": " + string(r.State) + ".", "", nil
-		}})
 }

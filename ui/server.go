@@ -97,6 +97,7 @@ func (s *Server) addRoutes() {
 	s.router.HandleFunc("/ui/sign-out", s.signOut).Methods(http.MethodPost)
 	s.router.HandleFunc("/ui/theme", s.setTheme).Methods(http.MethodPost)
 	s.router.Handle("/ui/", http.RedirectHandler("/ui", http.StatusMovedPermanently))
+	s.addAllActions() // before the pages, whose routes may match the path of an action
 	s.addNowPages()
 	s.addJobPages()
 	s.addDeployPages()

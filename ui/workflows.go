@@ -43,8 +43,6 @@ func (s *Server) addWorkflowPages() {
 		p, err := v.loadWorkflowTask(r)
 		return v.arg("task"), p, err
 	})
-	s.addActions(jobRoute, rerunAction(), backfillAction())
-	s.addActions(workflowTaskRoute, markSucceededAction())
 }
 
 func (v *visit) loadWorkflowTask(r *api.Run) (*workflowTaskPage, error) {

@@ -1,0 +1,5 @@
+package ui
+
+func (s *Server) addClusterActions() {
+	s.addActions("/ui", holdWorkAction(), resumeWorkAction(), releaseQuarantineAction())
+}
