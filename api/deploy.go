@@ -74,6 +74,8 @@ type Deploy struct {
 	RollbackSecrets []RollbackSecret `json:"rollback_secrets,omitempty"`
 	// Why the deploy failed, and what to do; only if it has failed, is rolled back after a failure, or is paused by one.
 	Diagnosis Diagnosis `json:"diagnosis,omitzero"`
+	// Operations that the caller may perform on the deploy now; only when a single deploy is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // RolloutPhase is the current activity of a deploy in progress.
@@ -235,6 +237,8 @@ type DeployGroup struct {
 	Failures []string `json:"failures,omitzero"`
 	// Who cancelled the group, or ended its deploy in progress; absent if nobody did.
 	EndedBy string `json:"ended_by,omitempty"`
+	// Operations that the caller may perform on the group now; only when a single group is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // DeployGroupEntry is one job of a group.

@@ -35,6 +35,8 @@ type PersistentVolume struct {
 	UnknownDeploy int `json:"unknown_deploy,omitempty"`
 	// Last measurement of its data; absent if there is none.
 	Usage *VolumeUsage `json:"usage,omitempty"`
+	// Operations that the caller may perform on the volume now; only in responses to reads.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // VolumeUsage is how full a persistent volume was when a task last measured it.

@@ -79,6 +79,8 @@ type Job struct {
 	SecretWait string `json:"secret_wait,omitempty"`
 	// Newest runs of a job that is not a service; only in a list that was requested with `recent_runs`.
 	RecentRuns *RecentRuns `json:"recent_runs,omitempty"`
+	// Operations that the caller may perform on the job now; only when a single job is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // Build is a version of a job's code.
@@ -181,6 +183,8 @@ type Run struct {
 	OutputsLost bool `json:"outputs_lost,omitempty"`
 	// True when the run comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
+	// Operations that the caller may perform on the run now; only in responses to reads.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // Task is one attempt to execute an instance or a run.
@@ -248,6 +252,8 @@ type Task struct {
 	Pending  *PendingReason `json:"pending,omitempty"` // why the task is pending
 	// True when the task comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
+	// Operations that the caller may perform on the task now; only when a single task is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // Failed reports whether the task failed, or could not be started. Other lost tasks ended because of the cluster, which
@@ -342,4 +348,6 @@ type Agent struct {
 	// `offered` are 0 then.
 	Note string `json:"note,omitempty"`
 	Gone bool   `json:"gone,omitempty"` // true for a held machine on which Mesos has no agent
+	// Operations that the caller may perform on the agent now; only when a single agent is read.
+	Actions Actions `json:"actions,omitempty"`
 }

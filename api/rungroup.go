@@ -19,6 +19,8 @@ type RunGroup struct {
 	LiveOnly bool `json:"live_only,omitempty"`
 	// Runs that have ended since the previous event, in the order in which they ended; only in a stream.
 	Ended []Run `json:"ended,omitempty"`
+	// Operations that the caller may perform on the group now; only when a single group is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // RunCounts are numbers of runs.

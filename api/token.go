@@ -69,6 +69,8 @@ type Caller struct {
 	Claims []CallerClaim `json:"claims,omitempty"`
 	// Stages of the cluster whose jobs are production.
 	ProductionStages []string `json:"production_stages,omitzero"`
+	// Operations that the caller may perform now, of those whose path names no job or other object of a team.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // CallerClaim is a claim of the caller's OpenID Connect token, such as the groups.

@@ -73,6 +73,8 @@ type Webhook struct {
 	CreatedBy          string    `json:"created_by"` // who created the webhook
 	UpdatedAt          time.Time `json:"updated_at"` // when the webhook was last changed
 	UpdatedBy          string    `json:"updated_by"` // who last changed the webhook
+	// Operations that the caller may perform on the webhook now; only when a single webhook is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // WebhookSecret is a secret without its text.
