@@ -31,7 +31,7 @@ func TestReference_IsCurrent(t *testing.T) {
 
 // exitStatusTable lists the constants in exit.go with their comments.
 func exitStatusTable(t *testing.T) string {
-	file, err := parser.ParseFile(token.NewFileSet(), "exit.go", nil, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "app_errors.go", nil, parser.ParseComments)
 	require.NoError(t, err)
 	rows := [][]string{{"0", "Success. If the command waited for a deploy or for runs, they succeeded."}}
 	for node := range ast.Preorder(file) {
