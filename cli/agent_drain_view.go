@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -20,9 +21,9 @@ const stuckAfter = 30 * time.Second
 // wait for. Elsewhere it prints lines about machines, and about jobs that make no progress.
 type drainView struct {
 	*output
-	screen *screen // nil without a terminal
-	total  int     // number of machines
-	empty  int     // number of machines that are or were empty
+	screen *layout.Screen // nil without a terminal
+	total  int            // number of machines
+	empty  int            // number of machines that are or were empty
 
 	// Only for printing lines:
 	started       map[string]bool // machines that have started to drain
@@ -42,8 +43,8 @@ type jobProgress struct {
 // show updates the view with the machines that may still have tasks.
 func (v *drainView) show(agents []api.Agent) {
 	if v.screen != nil {
-		width, height := v.screen.size()
-		v.screen.draw(v.frame(agents, width, height))
+		width, height := v.screen.Size()
+		v.screen.Draw(v.frame(agents, width, height))
 		return
 	}
 	if v.started == nil {
@@ -143,7 +144,7 @@ func (v *drainView) frame(agents []api.Agent, width, height int) []string {
 	}
 	foot := []string{v.paint(dim, "Ctrl-C stops waiting, not the drain.")}
 	if text := activationHint(agents); text != "" {
-		foot = slices.Concat(wrap(v.paint(yellow, text), width, 3), foot)
+		foot = slices.Concat(layout.Wrap(v.paint(yellow, text), width, 3), foot)
 	}
 	maxLines := height - 1 - len(head) - len(foot)
 	if len(byHost) > maxLines {
@@ -176,9 +177,9 @@ func (v *drainView) jobLines(left map[string][]api.LeavingTask, maxLines int) (l
 
 // line prints a permanent line.
 func (v *drainView) line(at time.Time, format string, args ...any) {
-	v.screen.printLine(v.Err, v.clock(at)+"  "+fmt.Sprintf(format, args...))
+	v.screen.PrintLine(v.Err, v.clock(at)+"  "+fmt.Sprintf(format, args...))
 	if v.screen != nil {
-		v.screen.draw(v.screen.shown) // the next update may take a while
+		v.screen.Draw(v.screen.Frame()) // the next update may take a while
 	}
 }
 

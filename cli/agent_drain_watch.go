@@ -10,12 +10,14 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // drainWatch waits until machines have no tasks left.
 type drainWatch struct {
 	*output
-	watch         *eventWatch
+	watch         *await.Watch
 	view          drainView
 	hosts         map[string]bool // machines that may still have tasks
 	emptied       []string        // machines that have become empty
@@ -25,11 +27,11 @@ type drainWatch struct {
 
 // openDrainWatch starts watching machines. It misses no event after it returns.
 func openDrainWatch(ctx context.Context, o *output, c *client.Client) (*drainWatch, error) {
-	w, err := openWatch(ctx, c, client.EventFilter{Type: "agent.drained,agent.activated,agent.frozen"})
+	w, err := await.Open(ctx, c, client.EventFilter{Type: "agent.drained,agent.activated,agent.frozen"})
 	return &drainWatch{output: o, watch: w, view: drainView{output: o}, hosts: map[string]bool{}}, err
 }
 
-func (l *drainWatch) close() { l.watch.close() }
+func (l *drainWatch) close() { l.watch.Close() }
 
 // expect adds machines to wait for.
 func (l *drainWatch) expect(hosts []string) {
@@ -43,21 +45,21 @@ func (l *drainWatch) expect(hosts []string) {
 // await waits until all machines are empty. It returns an error if a machine was activated before that,
 // because the user must not switch it off.
 func (l *drainWatch) await(ctx context.Context, timeout time.Duration) error {
-	waitCtx, cancel := withOptionalTimeout(ctx, timeout)
+	waitCtx, cancel := await.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := l.follow(waitCtx)
 	if err == nil && l.mustStayEmpty && len(l.emptied) > 1 {
 		err = l.confirmEmpty(waitCtx)
 	}
-	l.view.screen.close()
+	l.view.screen.Close()
 	switch {
 	case err != nil:
 		return watchAbortedError(waitCtx, l.output, err, "the drain",
 			"`perigee agent list --watch` waits again, `perigee agent activate` ends it", timeout)
 	case len(l.notEmpty) == 1:
-		return failuref("%s is not empty: do not switch it off", l.notEmpty[0])
+		return exit.Failf("%s is not empty: do not switch it off", l.notEmpty[0])
 	case len(l.notEmpty) > 1:
-		return failuref("%d machines are not empty, do not switch them off: %s",
+		return exit.Failf("%d machines are not empty, do not switch them off: %s",
 			len(l.notEmpty), strings.Join(l.notEmpty, " "))
 	}
 	return nil
@@ -81,7 +83,7 @@ func (l *drainWatch) follow(ctx context.Context) error {
 			lastPoll = l.now()
 			continue
 		}
-		e, missed, err := l.watch.next(ctx, time.Second)
+		e, missed, err := l.watch.Next(ctx, time.Second)
 		switch {
 		case err != nil:
 			return err
@@ -107,8 +109,8 @@ func (l *drainWatch) fetch(ctx context.Context) (agents []api.Agent, err error) 
 	announce := sync.OnceFunc(func() {
 		l.view.line(l.now(), "no scheduler is reachable; the drain continues when one leads again")
 	})
-	err = l.watch.client.Outlast(ctx, func() error {
-		agents, err = l.watch.client.Agents(ctx)
+	err = l.watch.Client().Outlast(ctx, func() error {
+		agents, err = l.watch.Client().Agents(ctx)
 		if ctx.Err() == nil && client.IsTransient(err) {
 			announce()
 		}
@@ -172,7 +174,7 @@ func (l *drainWatch) markEmpty(ctx context.Context, host string, at time.Time) {
 	delete(l.hosts, host)
 	l.emptied = append(l.emptied, host)
 	l.view.empty++
-	volumes, err := l.watch.client.Volumes(ctx, client.VolumeFilter{Host: host, Limit: 1})
+	volumes, err := l.watch.Client().Volumes(ctx, client.VolumeFilter{Host: host, Limit: 1})
 	switch {
 	case err == nil && len(volumes.Items) > 0:
 		l.view.line(at, "%s is empty and can be switched off, but keep its disks: "+

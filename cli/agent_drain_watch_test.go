@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // drainingAgents returns drained machines, each with the given number of remaining tasks of one service.
@@ -52,7 +53,7 @@ func TestHolds_BadInput(t *testing.T) {
 	} {
 		r := newFakeAPI(t, nil)
 		code, _, errs := r.run(append([]string{"agent"}, strings.Fields(command)...)...)
-		require.Equal(t, codeUsage, code, "%s: %s", command, errs)
+		require.Equal(t, exit.Usage, code, "%s: %s", command, errs)
 		require.Contains(t, errs, want, command)
 		require.Empty(t, r.requests, command)
 	}
@@ -228,7 +229,7 @@ func TestDrainWatch_OutlivesTheScheduler(t *testing.T) {
 	p.await("no scheduler is reachable; the drain continues when one leads again")
 	require.Empty(t, code)
 	respond(&api.Problem{Status: http.StatusForbidden, Detail: "no"})
-	require.Equal(t, codeInvalid, <-code)
+	require.Equal(t, exit.Invalid, <-code)
 }
 
 // TestDrainWatch_EmptyMachineReturnsToService checks that the exit status describes the selected machines at the end
@@ -240,9 +241,9 @@ func TestDrainWatch_EmptyMachineReturnsToService(t *testing.T) {
 		hold    *api.AgentHold
 		want    int
 	}{
-		"activated":  {"agent drain rack=r1 --yes", nil, codeFailed},
-		"frozen":     {"agent drain rack=r1 --yes", &api.AgentHold{State: api.AgentFrozen}, codeFailed},
-		"watched":    {"agent list rack=r1 --watch", nil, codeFailed},
+		"activated":  {"agent drain rack=r1 --yes", nil, exit.Failed},
+		"frozen":     {"agent drain rack=r1 --yes", &api.AgentHold{State: api.AgentFrozen}, exit.Failed},
+		"watched":    {"agent list rack=r1 --watch", nil, exit.Failed},
 		"any drain":  {"agent list --watch", nil, 0},
 		"in batches": {"agent drain rack=r1 --yes --batch 1", nil, 0},
 	} {
@@ -275,7 +276,7 @@ func TestDrainWatch_EndsIfAFreezeReplacesTheDrain(t *testing.T) {
 		"GET /v1/agents": api.Page[api.Agent]{Items: drainingAgents(1)},
 	})
 	code, _, errs := r.run("agent", "list", "--watch", "--timeout", "10s")
-	require.Equal(t, codeFailed, code, errs)
+	require.Equal(t, exit.Failed, code, errs)
 	require.Contains(t, errs, "10.0.0.0 was frozen before its tasks had left")
 	require.Contains(t, r.requests[0], "agent.frozen")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/api/nearest"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // agentFilter selects the agents in a list.
@@ -24,7 +25,7 @@ func (f *agentFilter) parse() error {
 	for _, text := range f.where {
 		c, err := constraint.Parse(text)
 		if err != nil {
-			return &exitError{code: codeInvalid, err: fmt.Errorf("--where: %w", err)}
+			return &exit.Error{Code: exit.Invalid, Err: fmt.Errorf("--where: %w", err)}
 		}
 		f.conditions = append(f.conditions, c)
 	}
@@ -50,7 +51,7 @@ func (f *agentFilter) apply(agents []api.Agent) (selected []api.Agent, err error
 		attributes = slices.AppendSeq(attributes, maps.Keys(g.Attributes))
 	}
 	if err := constraint.CheckAttributes(f.conditions, attributes); err != nil {
-		return nil, notFoundf("%v", err)
+		return nil, exit.NotFoundf("%v", err)
 	}
 	found := map[string]bool{}
 	for _, g := range agents {
@@ -80,15 +81,15 @@ func (f *agentFilter) apply(agents []api.Agent) (selected []api.Agent, err error
 // unknownAgentError returns an error for a name that matches no agent.
 func unknownAgentError(name string, agents []api.Agent) error {
 	if verb := nearest.Name(name, []string{"freeze", "drain", "decommission", "activate"}); verb != "" {
-		return notFoundf("there is no agent %s: did you mean `perigee agent %s`?", name, verb)
+		return exit.NotFoundf("there is no agent %s: did you mean `perigee agent %s`?", name, verb)
 	}
 	if strings.Contains(name, "=") {
-		return notFoundf("there is no agent with %s: `perigee agent list` shows their attributes", name)
+		return exit.NotFoundf("there is no agent with %s: `perigee agent list` shows their attributes", name)
 	}
 	for _, g := range agents {
 		if strings.HasPrefix(g.Host, name+".") {
-			return notFoundf("there is no agent %s: did you mean %s?", name, g.Host)
+			return exit.NotFoundf("there is no agent %s: did you mean %s?", name, g.Host)
 		}
 	}
-	return notFoundf("there is no agent %s: `perigee agent list` lists them", name)
+	return exit.NotFoundf("there is no agent %s: `perigee agent list` lists them", name)
 }

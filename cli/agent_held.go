@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -103,7 +104,7 @@ func watchDrains(ctx context.Context, o *output, c *client.Client, f *agentFilte
 	isSelection := len(f.names)+len(f.where) > 0 // the user may switch them off next
 	switch {
 	case isSelection && len(others) > 0:
-		return failuref("not drained: %s", strings.Join(others, " "))
+		return exit.Failf("not drained: %s", strings.Join(others, " "))
 	case len(hosts) == 0:
 		o.println("No agents are drained.")
 		return nil

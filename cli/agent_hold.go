@@ -11,6 +11,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -28,7 +30,7 @@ func (f *holdFlags) add(c *cobra.Command, action string) {
 	c.Flags().StringArrayVar(&f.where, "where", nil,
 		action+" the agents that meet a condition, such as 'kernel != v6.1'; repeat it to require several conditions")
 	if action != "activate" {
-		c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation, even for most agents")
+		confirm.AddFlag(c, &f.yes, "do not ask for confirmation, even for most agents")
 	}
 }
 
@@ -42,13 +44,13 @@ func (f *holdFlags) request(cmd *cobra.Command, args []string) (r api.AgentsRequ
 	}
 	switch {
 	case len(agents) > 0 && len(f.where) > 0:
-		return r, usageErrorf("name agents, or select them with --where, not both")
+		return r, exit.Usagef("name agents, or select them with --where, not both")
 	case len(agents)+len(f.where) == 0:
-		return r, usageErrorf("name agents or racks (rack=r1), or select agents with --where")
+		return r, exit.Usagef("name agents or racks (rack=r1), or select agents with --where")
 	case cmd.Flags().Changed("deadline") && f.deadline <= 0:
-		return r, usageErrorf("--deadline %s: it must be at least 1s", api.Duration(f.deadline))
+		return r, exit.Usagef("--deadline %s: it must be at least 1s", api.Duration(f.deadline))
 	case cmd.Flags().Changed("batch") && f.batch < 1:
-		return r, usageErrorf("--batch %d: it must be at least 1", f.batch)
+		return r, exit.Usagef("--batch %d: it must be at least 1", f.batch)
 	}
 	return api.AgentsRequest{
 		Agents:    agents,
@@ -67,7 +69,7 @@ func agentNames(args []string) (names []string, err error) {
 		for _, name := range strings.Split(arg, ",") {
 			switch name = strings.TrimSpace(name); {
 			case strings.ContainsAny(name, "!<> "):
-				return nil, usageErrorf("%q is a condition: pass it as --where '%s'", arg, arg)
+				return nil, exit.Usagef("%q is a condition: pass it as --where '%s'", arg, arg)
 			case name != "":
 				names = append(names, name)
 			}
@@ -212,7 +214,7 @@ func confirmMajority(a *app, cmd *cobra.Command, c *client.Client, f *holdFlags,
 	}
 	current, err := filter.apply(agents)
 	if err == nil && !slices.EqualFunc(chosen, current, func(x, y api.Agent) bool { return x.Host == y.Host }) {
-		return changedMeanwhile("the matching agents")
+		return confirm.ChangedMeanwhile("the matching agents")
 	}
 	return err
 }

@@ -16,6 +16,10 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -68,9 +72,10 @@ func (b bulkChange) run(cmd *cobra.Command, a *app, c *client.Client, args []str
 	case len(jobs) == 0 && b.allowsNone:
 		return a.show([]bulkResult{}, func() { a.println("Nothing to do.") })
 	case len(jobs) == 0:
-		return &exitError{code: codeConflict, err: fmt.Errorf("no matching job is left to %s", strings.ToLower(b.verb))}
+		return &exit.Error{Code: exit.Conflict, Err: fmt.Errorf(
+			"no matching job is left to %s", strings.ToLower(b.verb))}
 	}
-	b.yes = b.yes || !a.canAsk() && !slices.ContainsFunc(args, hasJobPattern)
+	b.yes = b.yes || !a.canAsk() && !slices.ContainsFunc(args, jobpattern.Begins)
 	listing := *a.output
 	if !b.yes { // it belongs to the question, also if the output is redirected
 		listing.Out, listing.format = a.Err, ""
@@ -81,7 +86,7 @@ func (b bulkChange) run(cmd *cobra.Command, a *app, c *client.Client, args []str
 	if err := a.confirm(b.yes, b.verb+" "+english.Count(len(jobs), "job")+"?"); err != nil {
 		return err
 	}
-	ctx, cancel := withOptionalTimeout(ctx, b.timeout)
+	ctx, cancel := await.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	return reportBulkResults(a.output, b.applyAll(ctx, a.output, c, jobs))
 }
@@ -98,13 +103,13 @@ func onlyWorkflows(skip func(*api.Job) string) func(*api.Job) string {
 
 // selectJobs returns each job of the arguments once, by name.
 func (b bulkChange) selectJobs(ctx context.Context, o *output, c *client.Client, args []string) ([]api.Job, error) {
-	jobs, err := namedJobs(ctx, c, slices.DeleteFunc(slices.Clone(args), hasJobPattern), client.JobFilter{})
+	jobs, err := namedJobs(ctx, c, slices.DeleteFunc(slices.Clone(args), jobpattern.Begins), client.JobFilter{})
 	if err != nil {
 		return nil, err
 	}
 	var skipped []string
 	for _, pattern := range args {
-		if !hasJobPattern(pattern) {
+		if !jobpattern.Begins(pattern) {
 			continue
 		}
 		matches, err := matchingJobs(ctx, c, pattern)
@@ -177,7 +182,7 @@ func (b bulkChange) applyOne(ctx context.Context, o *output, c *client.Client, j
 	}
 	var precondition client.WriteOptions
 	if !b.yes {
-		precondition, err = requireUnchanged(ctx, c, j)
+		precondition, err = confirm.RequireUnchanged(ctx, c, j)
 	}
 	if err == nil {
 		err = b.apply(ctx, o, j, precondition)
@@ -191,9 +196,9 @@ func (b bulkChange) applyOne(ctx context.Context, o *output, c *client.Client, j
 // abortedError reports the effect of a timeout or an interruption.
 func abortedError(ctx context.Context, effect string) error {
 	if ctx.Err() == context.DeadlineExceeded {
-		return timeoutf("--timeout expired; %s", effect)
+		return exit.Timeoutf("--timeout expired; %s", effect)
 	}
-	return &exitError{code: codeInterrupted, err: fmt.Errorf("interrupted; %s", effect)}
+	return &exit.Error{Code: exit.Interrupted, Err: fmt.Errorf("interrupted; %s", effect)}
 }
 
 // printJobError reports the failure of one job among several.
@@ -213,6 +218,6 @@ func reportBulkResults(o *output, results []bulkResult) error {
 	if err := o.show(results, nil); err != nil || len(errs) == 0 {
 		return err
 	}
-	return &exitError{code: combinedExitCode(errs), err: fmt.Errorf("the command did not succeed for %d of %s: %s",
+	return &exit.Error{Code: combinedExitCode(errs), Err: fmt.Errorf("the command did not succeed for %d of %s: %s",
 		len(errs), english.Count(len(results), "job"), english.List(failed, maxJobsNamed))}
 }

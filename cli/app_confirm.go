@@ -2,10 +2,10 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
 )
 
 // confirmJob asks about a job, and returns the precondition for changing it.
@@ -15,25 +15,25 @@ func (a *app) confirmJob(
 	if err := a.confirm(false, question); err != nil {
 		return client.WriteOptions{}, err
 	}
-	return requireUnchanged(ctx, c, shown)
+	return confirm.RequireUnchanged(ctx, c, shown)
 }
 
-// requireUnchanged fails if something was submitted for a job after it was shown. Otherwise it returns a precondition
-// that covers the time until the write. The shown revision would not do: it also grows with a restart.
-func requireUnchanged(ctx context.Context, c *client.Client, shown *api.Job) (client.WriteOptions, error) {
-	current, err := c.Job(ctx, shown.Job)
+// confirm asks for confirmation of a change to the selected cluster.
+func (a *app) confirm(yes bool, question string) error {
+	d, err := a.destination()
 	if err != nil {
-		return client.WriteOptions{}, err
+		return err
 	}
-	if current.IntentRevision != shown.IntentRevision {
-		return client.WriteOptions{}, &exitError{code: codeSuperseded, err: fmt.Errorf(
-			"%s has a newer change than you confirmed, so it is left alone: `perigee status %[1]s` shows it", shown.Job)}
-	}
-	return client.WriteOptions{IfMatch: &current.Revision}, nil
+	return a.confirmIn(d.String(), yes, question)
 }
 
-// changedMeanwhile is the error for a confirmation whose subject has changed during the question.
-func changedMeanwhile(subject string) error {
-	return &exitError{code: codeConflict,
-		err: fmt.Errorf("%s changed in the meantime, so nothing was done: run the command again", subject)}
+// canAsk reports whether a person can see and answer a question.
+func (a *app) canAsk() bool { return isTerminal(a.In) && isTerminal(a.Err) }
+
+// confirmIn asks for confirmation of a change to a cluster, unless yes is set.
+func (a *app) confirmIn(cluster string, yes bool, question string) error {
+	if yes {
+		return nil
+	}
+	return confirm.Prompt{In: a.In, Out: a.Err, IsTerminal: a.canAsk()}.Ask(cluster, question)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestTerminal_ChangesOnlyWhatWasConfirmed(t *testing.T) {
@@ -32,7 +33,7 @@ func TestTerminal_ChangesOnlyWhatWasConfirmed(t *testing.T) {
 		r.responses["GET /v1/jobs/web/prod/a"] = job("a", 2)
 		r.mu.Unlock()
 		fmt.Fprintln(p.master, "y")
-		require.Equal(t, codeSuperseded, <-code, command)
+		require.Equal(t, exit.Superseded, <-code, command)
 		require.Equal(t, wantWrite, r.lastWrite(), command)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/contexts"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/internal/staleness"
@@ -63,7 +64,7 @@ func (a *app) connection() (*connection, error) {
 			conn.http.Transport = saved
 		}
 	case a.isTokenEmpty && d.context.IsSignedIn():
-		return nil, usageErrorf("--token is empty: give a token, or omit the flag to use your sign-in to %s", d)
+		return nil, exit.Usagef("--token is empty: give a token, or omit the flag to use your sign-in to %s", d)
 	default:
 		shared, err := a.sharedToken(d.context)
 		if err != nil {
@@ -119,7 +120,7 @@ func (a *app) client() (*client.Client, error) {
 			}
 		}))
 	if err != nil {
-		return nil, usageErrorf("%w", err)
+		return nil, exit.Usagef("%w", err)
 	}
 	return c, nil
 }

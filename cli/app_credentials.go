@@ -17,6 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/cli/contexts"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/signin"
 )
 
@@ -68,7 +69,7 @@ func (a *app) readToken() (string, error) {
 		return "", fmt.Errorf("read the token: %w", err)
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return "", &exitError{code: codeInvalid, err: fmt.Errorf(
+		return "", &exit.Error{Code: exit.Invalid, Err: fmt.Errorf(
 			"%s is readable by other users (mode %04o), so its token is not used: chmod 600 the file, "+
 				"and revoke the token with `perigee token remove` if they may have read it", path, mode)}
 	}
@@ -77,7 +78,7 @@ func (a *app) readToken() (string, error) {
 		return "", fmt.Errorf("read the token: %w", err)
 	}
 	if text, err = strict.ToUTF8(text); err != nil { // some Windows programs write UTF-16
-		return "", &exitError{code: codeInvalid, err: fmt.Errorf("%s %w", path, err)}
+		return "", &exit.Error{Code: exit.Invalid, Err: fmt.Errorf("%s %w", path, err)}
 	}
 	return parseToken(string(text), path)
 }
@@ -101,15 +102,15 @@ func (a *app) readCA() (string, error) {
 	}
 	pem, err := os.ReadFile(path)
 	if err != nil {
-		return "", &exitError{
-			code: codeInvalid, err: fmt.Errorf("read the CA certificates of --ca or PERIGEE_CA: %w", err),
+		return "", &exit.Error{
+			Code: exit.Invalid, Err: fmt.Errorf("read the CA certificates of --ca or PERIGEE_CA: %w", err),
 		}
 	}
 	pem = strict.ToUTF8OrRaw(pem)
 	if !x509.NewCertPool().AppendCertsFromPEM(pem) {
-		return "", &exitError{
-			code: codeInvalid,
-			err:  fmt.Errorf("%s, from --ca or PERIGEE_CA, contains no certificate in PEM format", path),
+		return "", &exit.Error{
+			Code: exit.Invalid,
+			Err:  fmt.Errorf("%s, from --ca or PERIGEE_CA, contains no certificate in PEM format", path),
 		}
 	}
 	return string(pem), nil
@@ -119,8 +120,8 @@ func (a *app) readCA() (string, error) {
 func parseToken(text, source string) (string, error) {
 	text = strings.TrimSpace(text)
 	if strings.ContainsAny(text, " \t\r\n") {
-		return "", &exitError{
-			code: codeInvalid, err: fmt.Errorf("%s is not a token: it must be one word, as it was printed", source),
+		return "", &exit.Error{
+			Code: exit.Invalid, Err: fmt.Errorf("%s is not a token: it must be one word, as it was printed", source),
 		}
 	}
 	return text, nil

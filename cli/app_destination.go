@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/contexts"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // destination is the cluster that a command talks to.
@@ -80,7 +81,7 @@ func (a *app) destination() (*destination, error) {
 		address, _ := a.setting(a.api, "--api", "PERIGEE_API")
 		isUnreadable := errors.As(err, new(*fs.PathError))
 		if name != "" || !a.hasExplicitToken() || address == "" && !isUnreadable {
-			return nil, &exitError{code: codeInvalid, err: err}
+			return nil, &exit.Error{Code: exit.Invalid, Err: err}
 		}
 		f = new(contexts.File) // tasks and CI jobs need no readable home directory
 	}
@@ -113,9 +114,9 @@ func (a *app) selectDestination(f *contexts.File) (*destination, error) {
 		return nil, errNoContext(cmp.Or(name, f.Current))
 	case c == nil:
 	case address == "" && a.isAPIEmpty:
-		return nil, usageErrorf("--api is empty: give a URL, or omit the flag to use context %s", c)
+		return nil, exit.Usagef("--api is empty: give a URL, or omit the flag to use context %s", c)
 	case address == "" && a.token == "" && a.tokenVariable() != "":
-		return nil, usageErrorf("%s may be for another cluster than context %s: unset it, "+
+		return nil, exit.Usagef("%s may be for another cluster than context %s: unset it, "+
 			"or name its cluster in PERIGEE_API", a.tokenVariable(), c)
 	case address == "" || url == c.URL:
 		return &destination{url: c.URL, context: c}, nil
@@ -123,7 +124,7 @@ func (a *app) selectDestination(f *contexts.File) (*destination, error) {
 		return &destination{url: url, context: c}, nil
 	case a.api != "" && a.contextName == "": // the command line itself names the cluster
 	case name != "":
-		return nil, usageErrorf("%s selects %s, but %s selects %s: remove one of them",
+		return nil, exit.Usagef("%s selects %s, but %s selects %s: remove one of them",
 			nameSource, c, addressSource, redactURL(url))
 	default:
 		a.warn(fmt.Sprintf("PERIGEE_API selects %s, not the current context %s", redactURL(url), c))
@@ -182,16 +183,17 @@ func (a *app) selectedURL() string {
 func normalizeURL(address string) (string, error) {
 	c, err := client.New(address)
 	if err != nil {
-		return "", usageErrorf("%w", err)
+		return "", exit.Usagef("%w", err)
 	}
 	return c.Base(), nil
 }
 
 func errNoContext(name string) error {
-	return notFoundf("there is no context %q: `perigee context list` shows yours, and `perigee login URL` adds one",
+	return exit.NotFoundf(
+		"there is no context %q: `perigee context list` shows yours, and `perigee login URL` adds one",
 		name)
 }
 
 func errSeveralContexts(url string, names []string) error {
-	return usageErrorf("%s has the contexts %s: select one with --context", url, strings.Join(names, ", "))
+	return exit.Usagef("%s has the contexts %s: select one with --context", url, strings.Join(names, ", "))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -27,7 +28,7 @@ func journalCommands(*app) []*cobra.Command {
 }
 
 func backUpJournal(context.Context, *output, *config.Server, string) error {
-	return usageErrorf("perigee state backup --journal runs on Linux only")
+	return exit.Usagef("perigee state backup --journal runs on Linux only")
 }
 
 // linuxOnly returns a stub for a command that only the Linux build has. The stub accepts any arguments and fails.
@@ -36,7 +37,7 @@ func linuxOnly(name string) *cobra.Command {
 		Use: name, Short: "Runs on Linux only", Hidden: true,
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageErrorf("%s runs on Linux only", cmd.CommandPath())
+			return exit.Usagef("%s runs on Linux only", cmd.CommandPath())
 		},
 	}
 }

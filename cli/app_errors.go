@@ -19,100 +19,55 @@ import (
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/cli/contexts"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/httpretry"
 )
 
-// Exit statuses. Their comments are the table in docs/reference/cli.md.
-const (
-	codeFailed       = 1   // The command failed, or a run that it waited for did.
-	codeUsage        = 2   // The command line is wrong.
-	codeInvalid      = 3   // A file or a value is invalid, or cannot be read. Nothing was changed.
-	codeNotFound     = 4   // The job, task, run or other object does not exist.
-	codeConflict     = 5   // The current state does not allow it: for example, a deploy is in progress.
-	codeUnavailable  = 6   // No scheduler responds or can write, or the rate limit was exceeded for a minute.
-	codeChanges      = 7   // `plan` found changes, or `repository check` found a job or pool that was changed by hand.
-	codeRejected     = 8   // The token is missing, or does not permit this.
-	codeDeployFailed = 10  // The deploy failed, and instances keep their current spec.
-	codeRolledBack   = 11  // The deploy failed, and was rolled back.
-	codeCancelled    = 12  // The deploy was cancelled.
-	codeSuperseded   = 13  // A later deploy, rollback or removal has superseded the change.
-	codeFailedPaused = 14  // The deploy failed, and is paused because of `update.on_failure: pause`.
-	codeTimedOut     = 124 // `--timeout` expired. The deploy or the runs continue.
-	codeInterrupted  = 130 // The command was interrupted, for example with Ctrl-C.
-)
-
-// exitError is an error with a specific exit status.
-type exitError struct {
-	code    int
-	err     error
-	quiet   bool           // the message was already printed
-	failure *deployFailure // nil unless a deploy has failed, and the scheduler has diagnosed it
-}
-
-func (e *exitError) Error() string { return e.err.Error() }
-func (e *exitError) Unwrap() error { return e.err }
-
-func usageErrorf(format string, args ...any) error {
-	return &exitError{code: codeUsage, err: fmt.Errorf(format, args...)}
-}
-
-func failuref(format string, args ...any) error {
-	return &exitError{code: codeFailed, err: fmt.Errorf(format, args...)}
-}
-
-func notFoundf(format string, args ...any) error {
-	return &exitError{code: codeNotFound, err: fmt.Errorf(format, args...)}
-}
-
-func timeoutf(format string, args ...any) error {
-	return &exitError{code: codeTimedOut, err: fmt.Errorf(format, args...)}
-}
-
 // exitCode returns the exit status for an error.
 func exitCode(err error) int {
 	var (
-		exit      *exitError
+		exitErr   *exit.Error
 		problem   *api.Problem
 		configErr *config.Error
 	)
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &exit):
-		return exit.code
+	case errors.As(err, &exitErr):
+		return exitErr.Code
 	case isCopyTimeout(err):
-		return codeTimedOut
+		return exit.TimedOut
 	case errors.As(err, &problem) && problem.Type == "urn:perigee:forbidden":
-		return codeRejected
+		return exit.Rejected
 	case errors.As(err, &problem) && problem.Type == api.ProblemSuperseded:
-		return codeSuperseded
+		return exit.Superseded
 	case errors.As(err, &problem) && problem.Type == api.ProblemNoRoute:
-		return codeFailed
+		return exit.Failed
 	case errors.As(err, &problem):
 		return exitCodeForStatus(problem.Status)
 	case errors.As(err, &configErr), errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
-		return codeInvalid
+		return exit.Invalid
 	case isUnreachable(err):
-		return codeUnavailable
+		return exit.Unavailable
 	}
-	return codeFailed
+	return exit.Failed
 }
 
 func exitCodeForStatus(status int) int {
 	switch status {
 	case http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge, http.StatusForbidden:
-		return codeInvalid
+		return exit.Invalid
 	case http.StatusUnauthorized:
-		return codeRejected
+		return exit.Rejected
 	case http.StatusNotFound, http.StatusGone:
-		return codeNotFound
+		return exit.NotFound
 	case http.StatusConflict, http.StatusPreconditionFailed:
-		return codeConflict
+		return exit.Conflict
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
-		return codeUnavailable
+		return exit.Unavailable
 	}
-	return codeFailed
+	return exit.Failed
 }
 
 // isUnreachable reports whether a request did not reach the scheduler.
@@ -127,8 +82,8 @@ func isUnreachable(err error) bool {
 // reportError prints an error and returns the exit status.
 func (a *app) reportError(err error) int {
 	code := exitCode(err)
-	var exit *exitError
-	if err == nil || errors.As(err, &exit) && exit.quiet {
+	var exitErr *exit.Error
+	if err == nil || errors.As(err, &exitErr) && exitErr.Quiet {
 		return code
 	}
 	if a.isJSON() {
@@ -154,7 +109,7 @@ func (a *app) reportError(err error) int {
 		lines[i] = plain.Line(line)
 	}
 	fmt.Fprintln(a.Err, a.paint(red, "error:"), a.linkManual(strings.Join(lines, "\n")))
-	if code == codeUsage && a.command != nil {
+	if code == exit.Usage && a.command != nil {
 		hint := "shows its usage"
 		if a.command.HasSubCommands() && !hasMark(a.command, verbMark) {
 			hint = "lists the commands"
@@ -188,13 +143,13 @@ const bypassAdvice = "If this is a load balancer, pass a scheduler's own address
 
 // explainError returns the message of an error, with advice.
 func explainError(err error) string {
-	var exit *exitError
+	var exitErr *exit.Error
 	var problem *api.Problem
 	var session *contexts.SessionError
 	switch {
 	case errors.As(err, &session):
 		return session.Detail
-	case errors.As(err, &exit), errors.As(err, &problem):
+	case errors.As(err, &exitErr), errors.As(err, &problem):
 	case isUnreachable(err):
 		return explainUnreachable(err)
 	}
@@ -297,4 +252,10 @@ func tokenAdvice(p *api.Problem) string {
 func isNotFound(err error) bool {
 	var p *api.Problem
 	return errors.As(err, &p) && p.Status == http.StatusNotFound && p.Type != api.ProblemNoRoute
+}
+
+// isRejection reports whether the scheduler has refused a request for its content.
+func isRejection(err error) bool {
+	code := exitCode(err)
+	return code == exit.Invalid || code == exit.Conflict || code == exit.Rejected || code == exit.NotFound
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // foreignCommands maps commands of other schedulers that have no single equivalent here to advice on what to type.
@@ -44,7 +46,7 @@ func foreignCommandStubs() []*cobra.Command {
 		all = append(all, &cobra.Command{
 			Use: verb, Hidden: true, DisableFlagParsing: true,
 			RunE: func(*cobra.Command, []string) error {
-				return usageErrorf("there is no `perigee %s`:\n  %s", verb, strings.ReplaceAll(advice, ", `", ",\n  `"))
+				return exit.Usagef("there is no `perigee %s`:\n  %s", verb, strings.ReplaceAll(advice, ", `", ",\n  `"))
 			},
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // newSampleAPI returns a fake scheduler with a service, a batch job, two agents, and a task on one of them.
@@ -86,7 +87,7 @@ func TestForeignCommands_SuggestExistingCommands(t *testing.T) {
 	r := newSampleAPI(t)
 	for verb := range foreignCommands {
 		code, _, errs := r.run(verb, "x", "--force")
-		require.Equal(t, codeUsage, code, verb)
+		require.Equal(t, exit.Usage, code, verb)
 		commands := 0
 		for _, offered := range strings.Split(errs, "`perigee ")[1:] {
 			if strings.HasPrefix(offered, verb+"`") {
@@ -114,7 +115,7 @@ func TestAdvice_FitsTheKindOfJob(t *testing.T) {
 		"task show web/prod/sum": "`perigee run list web/prod/sum` lists them",
 	} {
 		code, _, errs := r.run(strings.Fields(command)...)
-		require.Equal(t, codeUsage, code, command)
+		require.Equal(t, exit.Usage, code, command)
 		require.Contains(t, errs, advice, command)
 	}
 }

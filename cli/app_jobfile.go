@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/scaffold"
 	"github.com/perigee-sched/perigee/config"
 )
@@ -44,7 +45,7 @@ func (f *fileFlags) paths(args []string) []string { return append(slices.Clone(a
 // requireAny is a cobra argument validator that requires at least one job file.
 func (f *fileFlags) requireAny(_ *cobra.Command, args []string) error {
 	if len(f.paths(args)) == 0 {
-		return usageErrorf("needs a job file")
+		return exit.Usagef("needs a job file")
 	}
 	return nil
 }
@@ -86,7 +87,7 @@ func (f *fileFlags) readSelection(ctx context.Context, a *app, paths, names []st
 	case err != nil:
 		return nil, err
 	case len(m.Jobs)+len(m.Pools) == 0:
-		return nil, usageErrorf("%s has no job or pool in stage %q", strings.Join(paths, ", "), f.stage)
+		return nil, exit.Usagef("%s has no job or pool in stage %q", strings.Join(paths, ", "), f.stage)
 	case len(names) == 0:
 		return m, nil
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/nearest"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
@@ -36,7 +37,7 @@ func explainMisuse(c *cobra.Command) {
 	if validate := c.Args; validate != nil {
 		c.Args = func(cmd *cobra.Command, args []string) error {
 			err := validate(cmd, args)
-			if err == nil || errors.As(err, new(*exitError)) {
+			if err == nil || errors.As(err, new(*exit.Error)) {
 				return err
 			}
 			return argCountError(cmd, args)
@@ -62,7 +63,7 @@ func argCountError(c *cobra.Command, args []string) error {
 	}
 	synopsis := strings.Join(append([]string{c.CommandPath()}, names...), " ")
 	if len(args) < needed {
-		return usageErrorf("%s is missing: write `%s`", names[len(args)], synopsis)
+		return exit.Usagef("%s is missing: write `%s`", names[len(args)], synopsis)
 	}
 	extra := args[len(names)]
 	if c.HasSubCommands() && len(names) == 0 {
@@ -76,7 +77,7 @@ func argCountError(c *cobra.Command, args []string) error {
 	case parseErr == nil && c.Flags().Lookup("job") != nil:
 		advice = "write --job " + extra
 	}
-	return usageErrorf("unexpected argument %q: %s", extra, advice)
+	return exit.Usagef("unexpected argument %q: %s", extra, advice)
 }
 
 // unknownCommand returns an error for a subcommand that does not exist.
@@ -111,7 +112,7 @@ func unknownCommand(c *cobra.Command, typed string) error {
 	if _, _, _, err := api.ParseJobKey(typed); err == nil && c.Name() == "history" {
 		message += fmt.Sprintf("; `perigee history task list --job %s` lists its finished tasks", typed)
 	}
-	return usageErrorf("%s", message)
+	return exit.Usagef("%s", message)
 }
 
 // listingFor returns the subcommand of c that lists the things that a plural names, or "".
@@ -146,11 +147,11 @@ func explainFlagError(c *cobra.Command, err error) error {
 	case errors.As(err, &unknown):
 		return unknownFlag(c, unknown)
 	case errors.As(err, &empty):
-		return usageErrorf("--%s needs a value", empty.GetFlag().Name)
+		return exit.Usagef("--%s needs a value", empty.GetFlag().Name)
 	case errors.As(err, &invalid):
 		return invalidFlag(invalid)
 	}
-	return usageErrorf("%w", err)
+	return exit.Usagef("%w", err)
 }
 
 func invalidFlag(e *pflag.InvalidValueError) error {
@@ -159,26 +160,26 @@ func invalidFlag(e *pflag.InvalidValueError) error {
 	hasOnlyDigits := value != "" && strings.Trim(value, "0123456789") == ""
 	switch {
 	case kind == "bool":
-		return usageErrorf("--%s %s: it must be true or false", name, value)
+		return exit.Usagef("--%s %s: it must be true or false", name, value)
 	case isInteger && hasOnlyDigits:
-		return usageErrorf("--%s %s: the number is too large", name, value)
+		return exit.Usagef("--%s %s: the number is too large", name, value)
 	case isInteger:
-		return usageErrorf("--%s %s: it must be a whole number", name, value)
+		return exit.Usagef("--%s %s: it must be a whole number", name, value)
 	}
-	return usageErrorf("--%s: %w", name, e.Unwrap())
+	return exit.Usagef("--%s: %w", name, e.Unwrap())
 }
 
 func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
 	name := e.GetSpecifiedName()
 	if e.GetSpecifiedShortnames() != "" {
-		return usageErrorf("unknown flag -%s%s", name, prefixed(": ", foreignFlags[foreignShortFlags[name]]))
+		return exit.Usagef("unknown flag -%s%s", name, prefixed(": ", foreignFlags[foreignShortFlags[name]]))
 	}
 	message := "unknown flag --" + name
 	if name == "dry-run" && c.Flags().Lookup("plan") != nil {
-		return usageErrorf("%s: write --plan", message)
+		return exit.Usagef("%s: write --plan", message)
 	}
 	if advice := foreignFlags[name]; advice != "" {
-		return usageErrorf("%s: %s", message, advice)
+		return exit.Usagef("%s: %s", message, advice)
 	}
 	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -189,7 +190,7 @@ func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
 	if suggestion := nearest.Name(name, names); suggestion != "" {
 		message += ": did you mean --" + suggestion + "?"
 	}
-	return usageErrorf("%s", message)
+	return exit.Usagef("%s", message)
 }
 
 var (
@@ -210,15 +211,15 @@ func explainUsageError(c *cobra.Command, err error) error {
 	}
 	text := err.Error()
 	if m := oneOfFlags().FindStringSubmatch(text); m != nil {
-		return usageErrorf("%s is missing", strings.Join(flags(m[1]), " or "))
+		return exit.Usagef("%s is missing", strings.Join(flags(m[1]), " or "))
 	}
 	if m := exclusiveFlags().FindStringSubmatch(text); m != nil {
-		return usageErrorf("%s exclude each other: leave one out", strings.Join(flags(m[1]), " and "))
+		return exit.Usagef("%s exclude each other: leave one out", strings.Join(flags(m[1]), " and "))
 	}
 	if m := noSuchCommand().FindStringSubmatch(text); m != nil {
 		if typed, err := strconv.Unquote(m[1]); err == nil {
 			return unknownCommand(c, typed)
 		}
 	}
-	return usageErrorf("%w", err)
+	return exit.Usagef("%w", err)
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // TestMisuse checks that errors in a command line are explained in plain words, with advice.
@@ -42,12 +45,12 @@ func TestMisuse(t *testing.T) {
 		"scale web/prod/shop -1":                          "must be 0 or more",
 	} {
 		code, out, errs := r.run(strings.Fields(typed)...)
-		require.Equal(t, codeUsage, code, typed)
+		require.Equal(t, exit.Usage, code, typed)
 		require.Empty(t, out, typed)
 		require.Contains(t, errs, message, typed)
 	}
 	code, _, errs := r.run("webhook")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "dead-letter")
 }
 
@@ -61,6 +64,6 @@ func TestHelp_FitsTheTerminal(t *testing.T) {
 	_, flags, _ := strings.Cut(p.text(), "\nFlags:")
 	require.Contains(t, flags, "--idempotency-key")
 	for line := range strings.Lines(flags) {
-		require.LessOrEqual(t, displayWidth(strings.TrimRight(line, "\r\n")), 80, line)
+		require.LessOrEqual(t, layout.Width(strings.TrimRight(line, "\r\n")), 80, line)
 	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/retry"
 )
 
 // outageWarningDelay outlasts the restart of a scheduler.
@@ -71,25 +68,6 @@ func (a *app) warnHistoryUnavailable(err error) {
 func isHistoryUnavailable(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
 	return ok && p.Type == "urn:perigee:history-unavailable"
-}
-
-// mesosPollInterval is how often a command that waits for runs checks that Mesos is there.
-const mesosPollInterval = 10 * time.Second
-
-// watchMesos makes a command that waits for events of a job warn if Mesos is away, until stop is called. The job gets no
-// event for that, and the caller may not see those of the cluster.
-func watchMesos(ctx context.Context, c *client.Client, job string) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var poller sync.WaitGroup
-	poller.Go(func() {
-		for retry.Sleep(ctx, mesosPollInterval) == nil {
-			_, _ = c.Job(ctx, job) // the transport warns, and the command reports its own errors
-		}
-	})
-	return func() {
-		cancel()
-		poller.Wait()
-	}
 }
 
 // outageTransport reports when the requests of a command that follows a stream stop or resume reaching a scheduler.

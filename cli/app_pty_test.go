@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // pty is a pseudoterminal that a test reads and writes.
@@ -97,7 +98,7 @@ func TestTerminal_PromptsBeforeProduction(t *testing.T) {
 	const path = "/v1/jobs/web/prod/hello"
 	d := endedDeploy(api.DeploySucceeded, "")
 	d.Job = "web/prod/hello"
-	for response, want := range map[string]int{"y\n": 0, "\n": codeFailed} {
+	for response, want := range map[string]int{"y\n": 0, "\n": exit.Failed} {
 		p := openPTY(t)
 		r := newFakeAPI(t, map[string]any{
 			"POST " + path + "/plan": api.Plan{
@@ -131,7 +132,7 @@ func TestTerminal_PromptsBeforeTheClustersProduction(t *testing.T) {
 	p.await("Deploy pool web/db, web/live/hello? [y/N]")
 	_, err := p.master.WriteString("\n")
 	require.NoError(t, err)
-	require.Equal(t, codeFailed, <-code, p.text())
+	require.Equal(t, exit.Failed, <-code, p.text())
 }
 
 func TestTerminal_PromptsBeforeAllInstancesStopOrRestart(t *testing.T) {
@@ -145,7 +146,7 @@ func TestTerminal_PromptsBeforeAllInstancesStopOrRestart(t *testing.T) {
 		})
 	}
 	for command, question := range map[string]string{"pause": "Stop all instances", "restart": "Restart all instances"} {
-		for response, want := range map[string]int{"y\n": 0, "\n": codeFailed} {
+		for response, want := range map[string]int{"y\n": 0, "\n": exit.Failed} {
 			p, r := openPTY(t), newAPI()
 			code := p.run(r, command, job)
 			p.await(question)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // showOneCommand returns the verb show for a noun whose objects the API only lists. It prints the object's row of
@@ -32,7 +33,8 @@ func showOneCommand[T any](
 			}
 			i := slices.IndexFunc(all, func(item T) bool { return name(item) == args[0] })
 			if i < 0 {
-				return notFoundf("there is no %s %q: `%s list` lists them", noun, args[0], cmd.Parent().CommandPath())
+				return exit.NotFoundf(
+					"there is no %s %q: `%s list` lists them", noun, args[0], cmd.Parent().CommandPath())
 			}
 			return a.show(all[i], func() {
 				facts := a.table()

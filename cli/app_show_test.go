@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestShow_PrintsOnlyTheNamedObject(t *testing.T) {
@@ -23,7 +24,7 @@ func TestShow_PrintsOnlyTheNamedObject(t *testing.T) {
 		require.NotContains(t, out, c.other)
 
 		code, _, errs = scheduler.run(c.noun, "show", "none")
-		require.Equal(t, codeNotFound, code)
+		require.Equal(t, exit.NotFound, code)
 		require.Contains(t, errs, "`perigee "+c.noun+" list` lists them")
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 )
 
 // target is what a command acts on: a task, a job, or an instance or run of a job.
@@ -26,7 +28,7 @@ func parseTarget(s string) (target, error) {
 	if parts := strings.Split(s, "/"); len(parts) == 4 {
 		t.job, t.rest = strings.Join(parts[:3], "/"), parts[3]
 		if t.rest == "" {
-			return target{}, usageErrorf("%q ends with /: name an instance or a run after it, or leave it out", s)
+			return target{}, exit.Usagef("%q ends with /: name an instance or a run after it, or leave it out", s)
 		}
 	}
 	return t, checkJob(t.job)
@@ -63,7 +65,7 @@ func instanceTasks(ctx context.Context, c *client.Client, t target, ended bool) 
 	}
 	tasks = slices.DeleteFunc(tasks, func(t api.Task) bool { return t.Instance == nil || *t.Instance != n })
 	if len(tasks) == 0 {
-		return nil, notFoundf("%s has no instance %d with a task", t.job, n)
+		return nil, exit.NotFoundf("%s has no instance %d with a task", t.job, n)
 	}
 	slices.SortStableFunc(tasks, func(a, b api.Task) int { return liveRank(&a) - liveRank(&b) })
 	return tasks, nil
@@ -101,20 +103,18 @@ func targetName(t *api.Task) string {
 func wholeJobError(ctx context.Context, c *client.Client, job, serviceAdvice, runsAdvice string) error {
 	j, err := c.Job(ctx, job)
 	if err != nil { // the command line is invalid in any case
-		return usageErrorf("%s is a job: name one of its instances or runs", job)
+		return exit.Usagef("%s is a job: name one of its instances or runs", job)
 	}
 	advice := runsAdvice
 	if j.Kind == api.KindService {
 		advice = serviceAdvice
 	}
-	return usageErrorf("%s is a %s job: %s", job, j.Kind, strings.ReplaceAll(advice, "JOB", job))
+	return exit.Usagef("%s is a %s job: %s", job, j.Kind, strings.ReplaceAll(advice, "JOB", job))
 }
-
-func isJobPattern(name string) bool { return strings.ContainsAny(name, "*?[") }
 
 // requireJob returns an error if no job has a name, unless that is a pattern.
 func requireJob(ctx context.Context, c *client.Client, name string) error {
-	if isJobPattern(name) || checkJob(name) != nil {
+	if jobpattern.Is(name) || checkJob(name) != nil {
 		return nil
 	}
 	_, err := c.Job(ctx, name)

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // newRevokingServer starts a fake scheduler that revokes the token after the first message of a stream, and then ends
@@ -73,7 +75,7 @@ func TestFollowing_EndsWithTheToken(t *testing.T) {
 			var out, errs bytes.Buffer
 			code := Run(context.Background(), append(strings.Fields(args), "--token", "pgt_x", "--api", url),
 				Streams{Out: &out, Err: &errs})
-			require.Equal(t, codeRejected, code, errs.String())
+			require.Equal(t, exit.Rejected, code, errs.String())
 			require.Contains(t, errs.String(), "token 435namd367 was revoked at ")
 			require.LessOrEqual(t, rejected.Load(), int32(2), "it does not keep retrying")
 		})

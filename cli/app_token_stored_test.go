@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // newTokenUser starts a cluster of @leader and @standby behind @proxy. The test fails if others get a token.
@@ -60,12 +61,12 @@ func TestStoredToken_SavedInAContext(t *testing.T) {
 		stopLeader()
 		u.expect("token whoami --api @standby", 0, "ann at standby")
 		u.expect("token whoami --api @standby --context prod", 0, "ann at standby")
-		u.expect("token whoami --api @other", codeRejected, "perigee login")
-		u.expect("token whoami --api @proxy", codeRejected, "perigee context add-url")
+		u.expect("token whoami --api @other", exit.Rejected, "perigee login")
+		u.expect("token whoami --api @proxy", exit.Rejected, "perigee context add-url")
 		u.expect("context add-url prod @proxy", 0, "@proxy")
 		u.expect("token whoami --api @proxy", 0, "ann at proxy")
 		u.expect("logout prod", 0, "Signed out")
-		u.expect("token whoami --api @standby", codeRejected, "perigee login")
+		u.expect("token whoami --api @standby", exit.Rejected, "perigee login")
 	}
 }
 
@@ -78,12 +79,12 @@ func TestStoredToken_SaveWritesTheFileThatScriptsUse(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, "admin\n", string(text))
-	u.expect("token whoami --api @other", codeRejected, "token.urls")
+	u.expect("token whoami --api @other", exit.Rejected, "token.urls")
 	u.expect(save, 0, "cannot be saved")
 	u.expect("token init --save --code 1 --api @proxy", 0, "keeps the token that it has")
 
 	require.NoError(t, os.WriteFile(path, []byte("replaced"), 0o600))
-	u.expect("token whoami --api @leader", codeRejected, "perigee login")
+	u.expect("token whoami --api @leader", exit.Rejected, "perigee login")
 	require.NoError(t, os.Remove(path))
 	u.expect("token whoami --context prod", 0, "ann at leader")
 	u.expect(save, 0, "is in "+path)
@@ -100,8 +101,8 @@ func TestStoredToken_FileIsPinnedToItsCluster(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(u.dir, "perigee", name), []byte(u.urls.Replace(text)), 0o600))
 	}
 	write("token", "wrong")
-	u.expect("token whoami --api @foreign", codeRejected, "token.urls")
-	u.expect("token whoami --api @proxy", codeRejected, "perigee login")
+	u.expect("token whoami --api @foreign", exit.Rejected, "token.urls")
+	u.expect("token whoami --api @proxy", exit.Rejected, "perigee login")
 	for _, text := range []string{"admin\r\n", "\ufeffadmin\r\n", "\xff\xfea\x00d\x00m\x00i\x00n\x00\r\x00\n\x00"} {
 		write("token", text)
 		u.expect("token whoami --api @open", 0, "ann at open")
@@ -110,18 +111,18 @@ func TestStoredToken_FileIsPinnedToItsCluster(t *testing.T) {
 	u.expect("token init --save --code 1 --api @leader", 0, "cannot be saved")
 	stopLeader()
 	u.expect("token whoami --api @standby", 0, "ann at standby")
-	u.expect("token whoami --api @other", codeRejected, "token.urls")
-	u.expect("token whoami --api @proxy", codeRejected, "token.urls")
+	u.expect("token whoami --api @other", exit.Rejected, "token.urls")
+	u.expect("token whoami --api @proxy", exit.Rejected, "token.urls")
 	write("token.urls", "\ufeff@proxy/\r\n@moved\r\n")
 	u.expect("token whoami --api @proxy", 0, "ann at proxy")
-	u.expect("token whoami --api @moved", codeRejected, "redirects to @other")
+	u.expect("token whoami --api @moved", exit.Rejected, "redirects to @other")
 }
 
 func TestToken_DoesNotFollowRedirects(t *testing.T) {
 	t.Parallel()
 	u, _ := newTokenUser(t)
 	for _, token := range []string{"PERIGEE_TOKEN=admin", "PERIGEE_TOKEN_FILE=" + file(t, "admin")} {
-		u.expect(token+" job list --api @moved", codeRejected, "redirects to @other")
+		u.expect(token+" job list --api @moved", exit.Rejected, "redirects to @other")
 	}
 	u.expect("import marathon @moved --header Authorization:x --jobs a/b --dir "+u.dir+"/jobs", 1,
 		"do not follow a redirect")

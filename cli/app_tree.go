@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // Annotations of commands.
@@ -97,7 +99,7 @@ func missingVerb(c *cobra.Command, _ []string) error {
 	for _, sub := range c.Commands() {
 		verbs = append(verbs, sub.Name())
 	}
-	return usageErrorf("a verb is missing: `%s` has %s", c.CommandPath(), strings.Join(verbs, ", "))
+	return exit.Usagef("a verb is missing: `%s` has %s", c.CommandPath(), strings.Join(verbs, ", "))
 }
 
 // alsoVerb marks a command as both a noun and a verb.

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // newRoot returns the tree of commands, with the one that package main adds.
@@ -140,7 +142,7 @@ func TestHelp_DescribesEverydayCommandsAndListsAll(t *testing.T) {
 	}
 	require.Contains(t, lines[0], "workflows")
 	for _, line := range lines {
-		require.LessOrEqual(t, displayWidth(line), 80, line)
+		require.LessOrEqual(t, layout.Width(line), 80, line)
 	}
 	_, lists, _ := strings.Cut(out.String(), "perigee VERB")
 	for _, c := range newRoot().Commands() {
@@ -175,17 +177,17 @@ func TestNouns_ShowOneObject(t *testing.T) {
 	}{
 		{"pool show a/db", "used +0 of 4", 0},
 		{"pool show a/db -o json", `^{\s+"name": "a/db"`, 0},
-		{"pool show a/none", "`perigee pool list`", codeNotFound},
+		{"pool show a/none", "`perigee pool list`", exit.NotFound},
 		{"token show k2", "role +viewer", 0},
 		{"deploy show web/prod/shop", "the latest", 0},
 		{"agent list 10.0.0.7 -o json", `^\[`, 0},
-		{"deploy-group show build-1", "run list JOB --group build-1", codeNotFound},
-		{"workflow remove web/prod/shop --yes", "is not a workflow", codeUsage},
-		{"output download t-1", "pass --all", codeUsage},
-		{"task", "`perigee task` has list, show", codeUsage},
-		{"quota web", "unknown command", codeUsage},
-		{"quota show", "TEAM is missing", codeUsage},
-		{"deploy list", "JOB is missing", codeUsage},
+		{"deploy-group show build-1", "run list JOB --group build-1", exit.NotFound},
+		{"workflow remove web/prod/shop --yes", "is not a workflow", exit.Usage},
+		{"output download t-1", "pass --all", exit.Usage},
+		{"task", "`perigee task` has list, show", exit.Usage},
+		{"quota web", "unknown command", exit.Usage},
+		{"quota show", "TEAM is missing", exit.Usage},
+		{"deploy list", "JOB is missing", exit.Usage},
 	} {
 		code, out, errs := r.run(strings.Fields(c.typed)...)
 		require.Equal(t, c.code, code, "%s: %s", c.typed, errs)
@@ -208,7 +210,7 @@ func TestWorkflowRerun_FromIsOnlyATime(t *testing.T) {
 	r := newSampleAPI(t)
 	for _, target := range []string{"a/b/c", "a/b/c/20260105T013000Z"} {
 		code, _, errs := r.run("workflow", "rerun", target, "--from", "load")
-		require.Equal(t, codeUsage, code)
+		require.Equal(t, exit.Usage, code)
 		require.Contains(t, errs, "--task names a task")
 	}
 	require.Empty(t, r.lastWrite())

@@ -1,16 +1,18 @@
-// Package cli is the command line: thin commands that print what api/client returns, and the commands
-// that run servers.
+// Package cli is the command line: what users type and read. The API defines what requests mean.
 //
-// The package handles everything that users type and read: arguments, tables, progress, exit codes. The API defines
-// what requests mean. The commands that run servers or open their files only pass their flags to packages scheduler,
-// restore, doctor and dev. They are in the files named *_linux.go: on other systems, the program is only a client, and
-// elsewhere.go replaces them with stubs that return an error.
+// A file is named for its command first: scale.go, deploy_group.go, run_each.go. Two more prefixes are for what all
+// commands use:
 //
-// tree.go arranges the commands as verbs and nouns, and habits.go adds those of other programs.
+//   - app_: the tree of commands, the connection and its credentials, arguments and errors. withClient and withJob give
+//     a command its client.
+//   - print: the output type, which prints a response as JSON or as text, a list with what it leaves out, and the
+//     result of a write.
 //
-// A command is a function in the file of its name, such as scaleCommand in scale.go. withClient and withJob
-// (connect.go) give it a client for the scheduler. The output type prints the response: show as JSON or as text, list
-// as JSON or as a table, and printResult after a write.
+// Mechanisms that need no command have packages: await, confirm, exit, jobpattern, layout and paging.
+//
+// The commands that run servers or open their files only pass their flags to packages scheduler, restore, doctor and
+// dev. They are in the files named *_linux.go: on other systems, the program is only a client, and app_elsewhere.go
+// replaces them with stubs that return an error.
 package cli
 
 import (
@@ -20,11 +22,10 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/build"
 )
 
@@ -55,7 +56,7 @@ func Run(ctx context.Context, args []string, s Streams, extra ...*cobra.Command)
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !a.started {
 		a.command = command
-		if !errors.As(err, new(*exitError)) {
+		if !errors.As(err, new(*exit.Error)) {
 			err = explainUsageError(command, err)
 		}
 	}
@@ -63,7 +64,7 @@ func Run(ctx context.Context, args []string, s Streams, extra ...*cobra.Command)
 		err = a.writeErr()
 	}
 	if ctx.Err() != nil && err != nil {
-		err = &exitError{code: codeInterrupted, err: err, quiet: errors.Is(err, context.Canceled)}
+		err = &exit.Error{Code: exit.Interrupted, Err: err, Quiet: errors.Is(err, context.Canceled)}
 	}
 	return a.reportError(err)
 }
@@ -161,37 +162,6 @@ func must(err error) {
 	if err != nil {
 		panic(err)
 	}
-}
-
-// confirm asks for confirmation of a change to the selected cluster.
-func (a *app) confirm(yes bool, question string) error {
-	d, err := a.destination()
-	if err != nil {
-		return err
-	}
-	return a.confirmIn(d.String(), yes, question)
-}
-
-// canAsk reports whether a person can see and answer a question.
-func (a *app) canAsk() bool { return isTerminal(a.In) && isTerminal(a.Err) }
-
-// confirmIn asks for confirmation on a terminal. Without one, it requires the flag --yes.
-func (a *app) confirmIn(cluster string, yes bool, question string) error {
-	if yes {
-		return nil
-	}
-	question = "Cluster " + cluster + ": " + question
-	if !a.canAsk() {
-		fmt.Fprintln(a.Err, plain.Output(question))
-		return usageErrorf("there is no terminal to confirm on, so nothing was changed. Pass --yes to confirm")
-	}
-	fmt.Fprintf(a.Err, "%s [y/N] ", question)
-	var response string
-	fmt.Fscanln(a.In, &response) // an empty answer means no
-	if response = strings.ToLower(response); response != "y" && response != "yes" {
-		return failuref("nothing was changed")
-	}
-	return nil
 }
 
 func versionCommand(o *output) *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/cli/contexts"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func contextCommand(a *app) *cobra.Command {
@@ -81,13 +82,13 @@ func (a *app) findContext(f *contexts.File, args []string) (*contexts.Context, e
 			return nil, err
 		}
 		if d.context == nil {
-			return nil, notFoundf("commands talk to %s, without a context: `perigee context list` shows yours, "+
+			return nil, exit.NotFoundf("commands talk to %s, without a context: `perigee context list` shows yours, "+
 				"and `perigee login URL` adds one", d)
 		}
 		return d.context, nil
 	}
 	if a.contextName != "" && a.contextName != args[0] {
-		return nil, usageErrorf("both %s and --context %s are given: remove one of them", args[0], a.contextName)
+		return nil, exit.Usagef("both %s and --context %s are given: remove one of them", args[0], a.contextName)
 	}
 	if c := f.Find(args[0]); c != nil {
 		return c, nil
@@ -148,7 +149,7 @@ func contextUseCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.changeContext(cmd.Context(), args, func(f *contexts.File, c *contexts.Context) error {
 				if conflict := a.environmentConflict(c); conflict != "" {
-					return &exitError{code: codeConflict, err: errors.New(conflict + ", and try again")}
+					return &exit.Error{Code: exit.Conflict, Err: errors.New(conflict + ", and try again")}
 				}
 				f.Current = c.Name
 				return nil

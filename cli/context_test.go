@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // contextUser has signed in to qa and then prod. Their clusters echo their own name and the token that they got.
@@ -90,19 +91,19 @@ func TestContexts_SelectClusterAndToken(t *testing.T) {
 		{"--token x", 0, "prod<x>"},
 		{"PERIGEE_API=@qa", 0, "selects @qa, not the current context prod (@prod)\nqa<q>"},
 		{"PERIGEE_API=@prod PERIGEE_TOKEN=x", 0, "overrides your sign-in to context prod\nprod<x>"},
-		{"PERIGEE_TOKEN=x", codeUsage, "may be for another cluster"},
-		{"PERIGEE_API=@prod --context qa", codeUsage, "remove one of them"},
-		{"PERIGEE_API=@prod PERIGEE_CONTEXT=qa", codeUsage, "remove one of them"},
-		{"--api @prod --context qa", codeUsage, "remove one of them"},
-		{"--context prod --token=", codeUsage, "--token is empty"},
-		{"--context typo", codeNotFound, `no context "typo"`},
+		{"PERIGEE_TOKEN=x", exit.Usage, "may be for another cluster"},
+		{"PERIGEE_API=@prod --context qa", exit.Usage, "remove one of them"},
+		{"PERIGEE_API=@prod PERIGEE_CONTEXT=qa", exit.Usage, "remove one of them"},
+		{"--api @prod --context qa", exit.Usage, "remove one of them"},
+		{"--context prod --token=", exit.Usage, "--token is empty"},
+		{"--context typo", exit.NotFound, `no context "typo"`},
 	} {
 		u.expect(c.settings+" token whoami", c.code, c.want)
 	}
 	u.expect("token init --code 1 --api @open", 0, "Using cluster @open.")
-	u.expect("webhook remove w", codeUsage, "Cluster prod (@prod): Remove webhook")
-	u.expect("webhook remove w --api @open", codeUsage, "Cluster @open: Remove webhook")
-	u.expect("webhook remove w --api http://ann:secret@127.0.0.1:1", codeUsage, "ann:xxxxx@")
+	u.expect("webhook remove w", exit.Usage, "Cluster prod (@prod): Remove webhook")
+	u.expect("webhook remove w --api @open", exit.Usage, "Cluster @open: Remove webhook")
+	u.expect("webhook remove w --api http://ann:secret@127.0.0.1:1", exit.Usage, "ann:xxxxx@")
 	u.expect("login --context qa <moved", 0, "The current context is prod.")
 	u.expect("token whoami --context qa", 0, "open<>")
 }
@@ -122,14 +123,14 @@ func TestContexts_KeepASymbolicLink(t *testing.T) {
 func TestContexts_Lifecycle(t *testing.T) {
 	t.Parallel()
 	u := newContextUser(t)
-	u.expect("login @qa <wrong", codeRejected, "rejected the sign-in")
-	u.expect("login @qa <wrong", codeRejected, "credentials are for this cluster")
-	u.expect("login @qa", codeUsage, "needs a token")
-	u.expect("login @qa <"+strings.Repeat("x", maxTokenBytes), codeUsage, "more than")
-	u.expect("login qa", codeUsage, "https://HOST:PORT")
-	u.expect("login @prod --context qa <p", codeConflict, "context qa (@qa) already exists")
-	u.expect("PERIGEE_API=@prod context use qa", codeConflict, "unset PERIGEE_API")
-	u.expect("PERIGEE_CONTEXT=prod context use qa", codeConflict, "unset PERIGEE_CONTEXT")
+	u.expect("login @qa <wrong", exit.Rejected, "rejected the sign-in")
+	u.expect("login @qa <wrong", exit.Rejected, "credentials are for this cluster")
+	u.expect("login @qa", exit.Usage, "needs a token")
+	u.expect("login @qa <"+strings.Repeat("x", maxTokenBytes), exit.Usage, "more than")
+	u.expect("login qa", exit.Usage, "https://HOST:PORT")
+	u.expect("login @prod --context qa <p", exit.Conflict, "context qa (@qa) already exists")
+	u.expect("PERIGEE_API=@prod context use qa", exit.Conflict, "unset PERIGEE_API")
+	u.expect("PERIGEE_CONTEXT=prod context use qa", exit.Conflict, "unset PERIGEE_CONTEXT")
 	u.expect("context show", 0, "@prod")
 	u.expect("context use qa", 0, "qa (@qa)")
 	u.expect("token init --save --code 1", 0, "cannot be saved")
@@ -139,7 +140,7 @@ func TestContexts_Lifecycle(t *testing.T) {
 	u.expect("token init --save --code 1", 0, "is in context qa")
 	u.expect("token whoami", 0, "qa<first>")
 	u.expect("context remove qa", 0, "No context is current")
-	u.expect("context show", codeNotFound, "without a context")
+	u.expect("context show", exit.NotFound, "without a context")
 	u.expect("PERIGEE_API=@prod login @unnamed <o", 0, "unset PERIGEE_API")
 	u.expect("token whoami", 0, "unnamed<o>")
 }
@@ -154,13 +155,13 @@ func TestContexts_File(t *testing.T) {
 	logins.Wait()
 	_, out := u.run("context list")
 	require.Equal(t, 10, strings.Count(out, "parallel"))
-	u.expect("PERIGEE_CONTEXT=qa token whoami --api @open", codeUsage, "select one with --context")
+	u.expect("PERIGEE_CONTEXT=qa token whoami --api @open", exit.Usage, "select one with --context")
 
 	path := filepath.Join(u.dir, "perigee", "contexts.json")
 	require.NoError(t, os.WriteFile(path, []byte("{"), 0o600))
-	u.expect("login @open", codeFailed, "is damaged")
+	u.expect("login @open", exit.Failed, "is damaged")
 	require.NoError(t, os.Chmod(path, 0o644))
-	u.expect("token whoami --context qa", codeInvalid, "chmod 600")
+	u.expect("token whoami --context qa", exit.Invalid, "chmod 600")
 	u.expect("PERIGEE_API=@qa PERIGEE_TOKEN=x token whoami", 0, "qa<x>")
 }
 
@@ -178,8 +179,8 @@ func TestContexts_HintsOfDevSelectItsCluster(t *testing.T) {
 func TestContexts_EmptyFlagsSelectNothing(t *testing.T) {
 	t.Parallel()
 	u := newContextUser(t)
-	u.expect("token whoami --context=", codeUsage, "--context is empty")
-	u.expect("token whoami --api=", codeUsage, "--api is empty")
+	u.expect("token whoami --context=", exit.Usage, "--context is empty")
+	u.expect("token whoami --api=", exit.Usage, "--api is empty")
 }
 
 func TestContexts_WritesNameTheCluster(t *testing.T) {

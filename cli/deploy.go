@@ -12,6 +12,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -116,7 +119,7 @@ Ctrl-C stops watching, not the deploy.`,
 func (f *deployFlags) addSubmitFlags(c *cobra.Command) {
 	f.notes.add(c)
 	c.Flags().BoolVar(&f.replace, "replace", false, "replace a deploy that is in progress, instead of failing")
-	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation before deploying to production")
+	confirm.AddFlag(c, &f.yes, "do not ask for confirmation before deploying to production")
 	c.Flags().StringVar(&f.key, "idempotency-key", "",
 		"execute this request only once, even if it is repeated with the same key")
 	f.wait.add(c)
@@ -124,7 +127,7 @@ func (f *deployFlags) addSubmitFlags(c *cobra.Command) {
 
 func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) error {
 	if f.again && !f.independent {
-		return usageErrorf("--again is only for --independent: any other deploy replaces earlier changes anyway")
+		return exit.Usagef("--again is only for --independent: any other deploy replaces earlier changes anyway")
 	}
 	notes, err := f.notes.notes()
 	if err != nil {
@@ -136,7 +139,7 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	}
 	jobs := m.Jobs
 	if len(jobs) > 1 && f.resume {
-		return usageErrorf("--resume is for one job, and %s has %d: choose one with --only",
+		return exit.Usagef("--resume is for one job, and %s has %d: choose one with --only",
 			strings.Join(paths, ", "), len(jobs))
 	}
 	c, err := a.client()
@@ -154,8 +157,8 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 }
 
 func groupTooLarge(subject string, jobs int, advice string) error {
-	return &exitError{code: codeInvalid,
-		err: fmt.Errorf("%s has %d jobs, and a group has at most %d jobs: %s", subject, jobs, api.MaxGroup, advice)}
+	return &exit.Error{Code: exit.Invalid,
+		Err: fmt.Errorf("%s has %d jobs, and a group has at most %d jobs: %s", subject, jobs, api.MaxGroup, advice)}
 }
 
 // deployTogether deploys all jobs with one request.
@@ -182,7 +185,7 @@ func (d *submission) deployTogether(ctx context.Context, a *app) error {
 		printPoolSettings(a.output, pools)
 		return a.show(api.Changed{Changed: slices.ContainsFunc(pools, poolChange.differs)}, nil)
 	}
-	ctx, cancel := withOptionalTimeout(ctx, f.wait.timeout)
+	ctx, cancel := await.WithTimeout(ctx, f.wait.timeout)
 	defer cancel()
 	d.pools = pools
 	d.basedOn = revisionsOf(shown)
@@ -253,7 +256,7 @@ func selectJobs(jobs []config.Job, names []string) ([]config.Job, error) {
 	})
 	for _, name := range names {
 		if !slices.ContainsFunc(picked, func(j config.Job) bool { return isNamed(j.Spec.Job, name) }) {
-			return nil, usageErrorf("--only %s: the file has no such job; it has %s", name, strings.Join(all, ", "))
+			return nil, exit.Usagef("--only %s: the file has no such job; it has %s", name, strings.Join(all, ", "))
 		}
 	}
 	return picked, nil
@@ -329,7 +332,7 @@ func awaitDeploy(
 func watchAbortedError(ctx context.Context, o *output, err error, subject, hint string, timeout time.Duration) error {
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return timeoutf("%s is still in progress after %s, and continues: %s", subject, timeout, hint)
+		return exit.Timeoutf("%s is still in progress after %s, and continues: %s", subject, timeout, hint)
 	case errors.Is(ctx.Err(), context.Canceled):
 		fmt.Fprintf(o.Err, "\n%s continues: %s\n", subject, hint)
 		return context.Canceled

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestDeploy_SendsTheRevisionsThatItShowed(t *testing.T) {
@@ -28,7 +29,7 @@ func TestDeploy_SendsTheRevisionsThatItShowed(t *testing.T) {
 		code := p.run(r, "deploy", file(t, text))
 		p.await("[y/N]")
 		fmt.Fprintln(p.master, "y")
-		require.Equal(t, codeSuperseded, <-code)
+		require.Equal(t, exit.Superseded, <-code)
 		require.Contains(t, r.lastWrite(), want)
 		r.run("deploy", file(t, text), "--yes")
 		require.NotContains(t, r.lastWrite(), "based_on")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func serviceIn(stage string) string {
@@ -44,7 +45,7 @@ func TestDeploy_SendsFilesAndPoolsInOneRequest(t *testing.T) {
 	code, _, errs := r.run("deploy", file(t, serviceIn("b")), file(t, serviceIn("a")),
 		file(t, "pool: web/db\nslots: 2"))
 	require.Regexp(t, `web/b/hello.*web/a/hello.*"pools":{"web/db":{"slots":2`, r.lastWrite())
-	require.Equal(t, codeDeployFailed, code)
+	require.Equal(t, exit.DeployFailed, code)
 	require.Contains(t, errs, "it is still broken")
 }
 

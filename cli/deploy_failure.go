@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // deployFailure is the end of a failed deploy or deploy group.
@@ -23,13 +24,19 @@ func newDeployFailure(d api.Diagnosis, note string, log []string) *deployFailure
 	return &deployFailure{diagnosis: d, note: note, log: log}
 }
 
+// diagnosedError is an error about a failed deploy that the scheduler has diagnosed.
+type diagnosedError struct {
+	error
+	failure *deployFailure // nil if there is no diagnosis
+}
+
 // diagnosedFailure returns the failed deploy that an error is about, or nil. An error that adds to it is not one.
 func diagnosedFailure(err error) *deployFailure {
-	var exit *exitError
-	if !errors.As(err, &exit) || exit.Error() != err.Error() {
+	diagnosed, ok := errors.AsType[diagnosedError](err)
+	if !ok || diagnosed.Error() != err.Error() {
 		return nil
 	}
-	return exit.failure
+	return diagnosed.failure
 }
 
 // print prints the failure to Err. The task's output comes first, so that it does not scroll the cause away.
@@ -44,7 +51,7 @@ func (f *deployFailure) print(o *output) {
 			o.println(plain.Line(f.note))
 		}
 	})
-	for _, line := range p.lines {
+	for _, line := range p.Lines {
 		fmt.Fprintln(o.Err, line)
 	}
 }
@@ -52,5 +59,5 @@ func (f *deployFailure) print(o *output) {
 // summary returns the failure in a few lines, for a list of several.
 func (f *deployFailure) summary() string {
 	d := f.diagnosis
-	return joinNonEmpty("\n", d.Cause, d.Consequence, d.NextStep, prefixed(commandPrompt, d.Command), f.note)
+	return joinNonEmpty("\n", d.Cause, d.Consequence, d.NextStep, prefixed(layout.CommandPrompt, d.Command), f.note)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/fleet"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -72,7 +73,7 @@ func deployFleet(ctx context.Context, a *app, d *submission) error {
 		return err
 	}
 	if !d.flags.again {
-		if err := outlastFailover(ctx, c, func() error { return start.skipChangedJobs(ctx, c) }); err != nil {
+		if err := await.OutlastFailover(ctx, c, func() error { return start.skipChangedJobs(ctx, c) }); err != nil {
 			return err
 		}
 	}
@@ -84,7 +85,7 @@ func deployFleet(ctx context.Context, a *app, d *submission) error {
 	if _, err := d.confirm(ctx, a, pools, plans); err != nil {
 		return err
 	}
-	ctx, cancel := withOptionalTimeout(ctx, d.flags.wait.timeout)
+	ctx, cancel := await.WithTimeout(ctx, d.flags.wait.timeout)
 	defer cancel()
 	if err := setPools(ctx, c, pools); err != nil {
 		return err

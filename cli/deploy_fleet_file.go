@@ -10,6 +10,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/fleet"
 )
 
@@ -29,10 +31,10 @@ func (d *fleetDeploy) deployFile(ctx context.Context, f *fleetFile) fleet.State 
 	f.err = err
 	wasAccepted := f.deploy != 0 || f.group != ""
 	switch {
-	case exitCode(err) == codeSuperseded:
+	case exitCode(err) == exit.Superseded:
 		return fleet.Superseded
 	case f.deploy != 0 && isNotFound(err):
-		f.err = &exitError{code: codeSuperseded, err: errors.New("the job was removed during its deploy")}
+		f.err = &exit.Error{Code: exit.Superseded, Err: errors.New("the job was removed during its deploy")}
 		return fleet.Superseded
 	case wasAccepted || !isRejection(err):
 		return fleet.Failed
@@ -46,7 +48,7 @@ func (d *fleetDeploy) submit(ctx context.Context, f *fleetFile, send func(client
 	sum := sha256.Sum256([]byte(f.jobs[0].Spec.Job))
 	options := client.WriteOptions{IdempotencyKey: fmt.Sprintf("%s-%x", d.flags.key, sum[:8])}
 	for {
-		err := outlastFailover(ctx, d.client, func() error { return send(options) })
+		err := await.OutlastFailover(ctx, d.client, func() error { return send(options) })
 		var p *api.Problem
 		if !errors.As(err, &p) || !isPassingObstacle(p.Deploy) {
 			return explainDeployConflict(d.output, err, "--replace")

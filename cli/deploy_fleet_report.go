@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/fleet"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
@@ -118,7 +119,7 @@ func (d *fleetDeploy) verdict(ctx context.Context) error {
 	if len(superseded) < len(open) {
 		text += "\nRun the command again to continue. It tries failed files last."
 	}
-	if slices.ContainsFunc(open, func(f *fleetFile) bool { return exitCode(f.err) == codeDeployFailed }) {
+	if slices.ContainsFunc(open, func(f *fleetFile) bool { return exitCode(f.err) == exit.DeployFailed }) {
 		text += "\nA job that has kept its failed spec is not deployed again. Its instances restart after their " +
 			"backoff, or at once with `perigee bounce`."
 	}
@@ -131,7 +132,7 @@ func (d *fleetDeploy) verdict(ctx context.Context) error {
 		text += fmt.Sprintf("\nEven a run without --again replaces the change of %s, which never got this spec.",
 			english.ListFunc(overtaken, maxNamesInLine, (*fleetFile).name))
 	}
-	return &exitError{code: d.failureCode(ctx), err: errors.New(text)}
+	return &exit.Error{Code: d.failureCode(ctx), Err: errors.New(text)}
 }
 
 // failureCode returns the exit status of the worst outcome.
@@ -140,7 +141,7 @@ func (d *fleetDeploy) failureCode(ctx context.Context) int {
 	for _, f := range append(d.filesIn(fleet.Failed), d.filesIn(fleet.Rejected)...) {
 		codes = append(codes, exitCode(f.err))
 	}
-	for _, leavesJobBroken := range []int{codeDeployFailed, codeFailedPaused} {
+	for _, leavesJobBroken := range []int{exit.DeployFailed, exit.FailedPaused} {
 		if slices.Contains(codes, leavesJobBroken) {
 			return leavesJobBroken
 		}
@@ -149,7 +150,7 @@ func (d *fleetDeploy) failureCode(ctx context.Context) int {
 	case len(codes) > 0:
 		return codes[0]
 	case ctx.Err() != nil:
-		return codeTimedOut // Run replaces it after Ctrl-C
+		return exit.TimedOut // Run replaces it after Ctrl-C
 	}
-	return codeSuperseded
+	return exit.Superseded
 }

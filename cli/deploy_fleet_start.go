@@ -8,6 +8,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/fleet"
 	"github.com/perigee-sched/perigee/config"
 )
@@ -29,7 +31,7 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 		return nil, err
 	}
 	a.outages.isFollowing = true
-	if err := outlastFailover(ctx, c, func() error { return s.readGroups(ctx, c) }); err != nil {
+	if err := await.OutlastFailover(ctx, c, func() error { return s.readGroups(ctx, c) }); err != nil {
 		return nil, err
 	}
 	if err := a.readChecksums(ctx, m.Jobs); err != nil {
@@ -40,7 +42,7 @@ func readFleetStart(ctx context.Context, a *app, c *client.Client, m *config.Man
 	}
 	planner := newBatchPlanner(c, m)
 	planner.keepsGoing = true
-	if err := outlastFailover(ctx, c, func() error { return planner.run(ctx) }); err != nil {
+	if err := await.OutlastFailover(ctx, c, func() error { return planner.run(ctx) }); err != nil {
 		return nil, err
 	}
 	for i, j := range m.Jobs {
@@ -103,7 +105,7 @@ func (s *fleetStart) skipChangedJobs(ctx context.Context, c *client.Client) erro
 			return err
 		}
 		if change := fleet.ChangeSince(planned.plan.Digest, job, deploys.Items, s.groups[key]); change != "" {
-			s.plans[key] = plannedJob{err: &exitError{code: codeSuperseded, err: errors.New(change)}}
+			s.plans[key] = plannedJob{err: &exit.Error{Code: exit.Superseded, Err: errors.New(change)}}
 		}
 	}
 	return nil
@@ -147,7 +149,7 @@ func (s *fleetStart) file(jobs []config.Job) *fleetFile {
 		planned := s.plans[j.Spec.Job]
 		if planned.err != nil {
 			f.State = fleet.Rejected
-			if exitCode(planned.err) == codeSuperseded {
+			if exitCode(planned.err) == exit.Superseded {
 				f.State, f.wasDeployedEarlier = fleet.Superseded, true
 			}
 			f.err = planned.err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -52,7 +53,7 @@ func groupShowCommand(a *app) *cobra.Command {
 				return err
 			}
 			if watching {
-				ctx, cancel := withOptionalTimeout(cmd.Context(), timeout)
+				ctx, cancel := await.WithTimeout(cmd.Context(), timeout)
 				defer cancel()
 				return awaitGroup(ctx, a.output, c, g, timeout)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
@@ -73,13 +74,13 @@ func groupError(ctx context.Context, c *client.Client, g *api.DeployGroup, logSh
 	more := fmt.Sprintf("`perigee deploy-group show %s` shows more", g.ID)
 	text := "group " + outcome + prefixed(": ", g.Reason) + undeployedSuffix(g) +
 		prefixed("\n", strings.Join(log, "\n")) + "\n" + more
-	err := &exitError{code: exitCodeForDeploy(g.State), err: errors.New(text)}
+	err := &exit.Error{Code: exitCodeForDeploy(g.State), Err: errors.New(text)}
 	diagnosed := slices.DeleteFunc(failed, func(d *api.Deploy) bool { return d.Diagnosis.Cause == "" })
 	// Otherwise the group's reason says more, such as which jobs are left on the new version.
 	if len(diagnosed) == 1 && g.State == api.DeployRolledBack {
 		d, undeployed := diagnosed[0], strings.ReplaceAll(undeployedSuffix(g), "\n", "; ")
-		err.failure = newDeployFailure(d.Diagnosis,
-			fmt.Sprintf("Group %s because of %s%s; %s.", outcome, d.Job, undeployed, more), log)
+		err.Err = diagnosedError{err.Err, newDeployFailure(d.Diagnosis,
+			fmt.Sprintf("Group %s because of %s%s; %s.", outcome, d.Job, undeployed, more), log)}
 	}
 	return err
 }
@@ -153,7 +154,7 @@ func (w *groupWatch) endsBefore(ctx context.Context, d *api.Deploy) bool {
 }
 
 // isGone reports whether a deploy no longer exists: undoing a group removes the jobs that it created.
-func isGone(err error) bool { return err != nil && exitCode(err) == codeNotFound }
+func isGone(err error) bool { return err != nil && exitCode(err) == exit.NotFound }
 
 // current returns the group's deploy that is in progress, or nil.
 func (w *groupWatch) current(ctx context.Context) (*api.Deploy, error) {

@@ -106,16 +106,16 @@ func (v *rolloutView) list(width, maxLines int) []string {
 		rows = append(rows, v.row(p))
 	}
 	t := v.table()
-	t.width = width - 1
+	t.CutWidth = width - 1
 	for i, row := range dropEmptyColumns(rows) {
 		for j := range row {
 			if i == 0 {
 				row[j] = v.paint(dim, row[j])
 			}
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
-	lines := t.lines()
+	lines := t.Lines()
 	if more > 0 {
 		lines = append(lines, v.paint(dim, fmt.Sprintf("  and %d more", more)))
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func deployNoun(a *app) *cobra.Command {
@@ -59,7 +61,7 @@ func latestDeployNumber(ctx context.Context, c *client.Client, job string) (uint
 	case err != nil:
 		return 0, err
 	case len(page.Items) == 0:
-		return 0, notFoundf("%s has no deploys", job)
+		return 0, exit.NotFoundf("%s has no deploys", job)
 	}
 	return page.Items[0].Number, nil
 }
@@ -109,7 +111,7 @@ func deployNumber(args []string) (uint32, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimPrefix(args[0], "#"), 10, 32)
 	if err != nil || n == 0 {
-		return 0, usageErrorf("%q is not a deploy number: `perigee deploy list JOB` lists them", args[0])
+		return 0, exit.Usagef("%q is not a deploy number: `perigee deploy list JOB` lists them", args[0])
 	}
 	return uint32(n), nil
 }
@@ -117,7 +119,7 @@ func deployNumber(args []string) (uint32, error) {
 func watchDeploy(
 	ctx context.Context, o *output, c *client.Client, job string, number uint32, timeout time.Duration,
 ) error {
-	ctx, cancel := withOptionalTimeout(ctx, timeout)
+	ctx, cancel := await.WithTimeout(ctx, timeout)
 	defer cancel()
 	d, err := c.Deploy(ctx, job, number)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/deployfailure"
 )
@@ -24,16 +25,16 @@ func exitCodeForOutcome(s api.OutcomeState) int {
 	case api.OutcomeSucceeded, api.OutcomeDeferred:
 		return 0
 	case api.OutcomeRolledBack:
-		return codeRolledBack
+		return exit.RolledBack
 	case api.OutcomeCancelled:
-		return codeCancelled
+		return exit.Cancelled
 	case api.OutcomeSuperseded:
-		return codeSuperseded
+		return exit.Superseded
 	case api.OutcomePaused:
-		return codeFailedPaused
+		return exit.FailedPaused
 	case api.OutcomeFailed, api.OutcomeInProgress:
 	}
-	return codeDeployFailed
+	return exit.DeployFailed
 }
 
 // isDecided reports whether a watch of a deploy is over. A user who watches a deferred one waits for it to begin.
@@ -72,8 +73,8 @@ func deployError(ctx context.Context, c *client.Client, end *api.Deploy, logShow
 		prefixed(": ", end.Reason))
 	text += prefixed("\n", strings.Join(log, "\n"))
 	text += fmt.Sprintf("\n`perigee explain %s` shows the current state", end.Job)
-	return &exitError{code: exitCodeForDeploy(end.State), err: errors.New(text),
-		failure: newDeployFailure(end.Diagnosis, "", log)}
+	return &exit.Error{Code: exitCodeForDeploy(end.State),
+		Err: diagnosedError{errors.New(text), newDeployFailure(end.Diagnosis, "", log)}}
 }
 
 // isPausedOnFailure reports whether a deploy has failed and waits for a user to decide how to continue.
@@ -86,8 +87,8 @@ func pausedDeployError(ctx context.Context, c *client.Client, d *api.Deploy) err
 	choices := fmt.Sprintf("`perigee resume %s --deploy` continues it%s", d.Job, view.cancelHint())
 	text := fmt.Sprintf("deploy %d of %s has failed, and is paused: %s", d.Number, d.Job, d.Rollout.Failed)
 	text += prefixed("\n", strings.Join(log, "\n")) + "\n" + choices
-	return &exitError{code: codeFailedPaused, err: errors.New(text),
-		failure: newDeployFailure(d.Diagnosis, choices+".", log)}
+	return &exit.Error{Code: exit.FailedPaused,
+		Err: diagnosedError{errors.New(text), newDeployFailure(d.Diagnosis, choices+".", log)}}
 }
 
 // printDeployEnd prints the outcome of a deploy that ended in the state that the user wanted.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 var update = flag.Bool("update", false, "write what is printed as it is now")
@@ -158,7 +159,7 @@ func TestRolloutView_FitsIntoTheTerminal(t *testing.T) {
 			for _, line := range frame {
 				if strings.ContainsAny(line, "●✗◐·") && !strings.Contains(line, "batch") &&
 					!strings.Contains(line, "step") {
-					require.LessOrEqual(t, displayWidth(line), 80)
+					require.LessOrEqual(t, layout.Width(line), 80)
 				}
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -180,7 +181,7 @@ func (v *rolloutView) stepLines() []string {
 	from, to := max(0, current-maxStepsShown), min(len(steps), current+1+maxStepsShown)
 	nameWidth := 0
 	for _, s := range steps[from:to] {
-		nameWidth = max(nameWidth, displayWidth(s.name))
+		nameWidth = max(nameWidth, layout.Width(s.name))
 	}
 	var lines []string
 	if from > 0 {
@@ -189,7 +190,7 @@ func (v *rolloutView) stepLines() []string {
 				english.Count(from, "step"), steps[from-1].target, v.deploy.Instances)))
 	}
 	for i := from; i < to; i++ {
-		name := steps[i].name + strings.Repeat(" ", nameWidth-displayWidth(steps[i].name))
+		name := steps[i].name + strings.Repeat(" ", nameWidth-layout.Width(steps[i].name))
 		switch {
 		case i < current:
 			lines = append(lines,
@@ -363,7 +364,7 @@ func (v *rolloutView) footer(width int) []string {
 	}
 	var wrapped []string
 	for _, line := range lines {
-		wrapped = append(wrapped, wrap(line, width, 3)...)
+		wrapped = append(wrapped, layout.Wrap(line, width, 3)...)
 	}
 	return wrapped
 }

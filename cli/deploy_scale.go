@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -75,7 +76,7 @@ func changeError(ctx context.Context, c *client.Client, w *api.WrittenDeploy) er
 	if outcome.State == api.OutcomeSuperseded || outcome.Deploy != 0 {
 		subject = "the change of " + w.Job + " was accepted"
 	}
-	return &exitError{code: exitCodeForOutcome(outcome.State), err: scalingError(ctx, c, w.Job, subject, outcome)}
+	return &exit.Error{Code: exitCodeForOutcome(outcome.State), Err: scalingError(ctx, c, w.Job, subject, outcome)}
 }
 
 // scalingError describes a failure, with the output of the last failed task if instances are crash-looping.

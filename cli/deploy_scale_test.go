@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // scaledAPI responds as if each request had scaled a job from 8 to 2 instances, and that had ended in a state.
@@ -29,9 +30,9 @@ func TestScaling_ExitsWithItsOutcome(t *testing.T) {
 	t.Parallel()
 	for state, want := range map[api.OutcomeState]struct{ deploy, scale int }{
 		api.OutcomeSucceeded:  {0, 0},
-		api.OutcomeDeferred:   {0, codeFailed},
-		api.OutcomeFailed:     {codeDeployFailed, codeFailed},
-		api.OutcomeSuperseded: {codeSuperseded, codeFailed},
+		api.OutcomeDeferred:   {0, exit.Failed},
+		api.OutcomeFailed:     {exit.DeployFailed, exit.Failed},
+		api.OutcomeSuperseded: {exit.Superseded, exit.Failed},
 	} {
 		code, _, errs := scaledAPI(t, state).run("deploy", file(t, oneJob), "--stage", "devel")
 		require.Equal(t, want.deploy, code, errs)
@@ -46,7 +47,7 @@ func TestScaling_OutlastsTheTimeout(t *testing.T) {
 	t.Parallel()
 	r, args := scaledAPI(t, api.OutcomeInProgress), []string{"deploy", file(t, oneJob), "--stage", "devel"}
 	code, _, errs := r.run(append(args, "--timeout", "200ms")...)
-	require.Equal(t, codeTimedOut, code, errs)
+	require.Equal(t, exit.TimedOut, code, errs)
 	code, out, errs := r.run(append(args, "--detach")...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "is scaled from 8 to 2 instances, without a deploy")
@@ -65,7 +66,7 @@ func TestScale_TakesATotalAndNamesTheEarlierOne(t *testing.T) {
 	t.Parallel()
 	r := scaledAPI(t, api.OutcomeSucceeded)
 	code, _, errs := r.run("scale", "web/devel/hello", "+2")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "pass the new total")
 	_, out, _ := r.run("scale", "web/devel/hello", "2")
 	require.Contains(t, out, "is scaled from 8 to 2 instances")

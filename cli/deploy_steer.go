@@ -9,6 +9,10 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -104,16 +108,16 @@ deploys of all jobs in a deploy group.
 			_, instance := t.instance()
 			switch {
 			case skipTeardowns && !t.isRun():
-				return usageErrorf("--skip-teardowns is for one run of a workflow: " +
+				return exit.Usagef("--skip-teardowns is for one run of a workflow: " +
 					"write `perigee cancel JOB/RUN --skip-teardowns`")
 			case group != "" && (len(args) > 1 || t.job == "" || t.rest != ""):
-				return usageErrorf("--group is a group of a job's runs: write `perigee cancel JOB --group GROUP`")
+				return exit.Usagef("--group is a group of a job's runs: write `perigee cancel JOB --group GROUP`")
 			case group != "":
 				return cancelRuns(cmd.Context(), a.output, c, t.job, api.CancelRuns{Group: group, Reason: reason})
 			case len(args) > 1 && (t.task != "" || t.rest != ""):
-				return usageErrorf("%s is not a job: a deploy number can only follow a job", args[0])
+				return exit.Usagef("%s is not a job: a deploy number can only follow a job", args[0])
 			case instance:
-				return usageErrorf("%s is an instance: `perigee kill %s` ends its task", args[0], args[0])
+				return exit.Usagef("%s is an instance: `perigee kill %s` ends its task", args[0], args[0])
 			case t.isRun():
 				return cancelRun(cmd.Context(), a.output, c, t, skipTeardowns)
 			case t.task != "":
@@ -188,7 +192,7 @@ one instance after the other.` + bulkHelp,
 			if err != nil {
 				return err
 			}
-			if selectsSeveral(args) {
+			if jobpattern.SelectsSeveral(args) {
 				a.outages.isFollowing = !wait.detached()
 				return bulkBounce(c, r, wait, yes).run(cmd, a, c, args)
 			}
@@ -197,14 +201,14 @@ one instance after the other.` + bulkHelp,
 	}
 	c.Flags().BoolVar(&r.Incremental, "incremental", false, "one instance after the other")
 	addUncheckedFlag(c, &r.Unchecked)
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before bouncing several services")
+	confirm.AddFlag(c, &yes, "do not ask before bouncing several services")
 	notes.add(c)
 	wait.add(c)
 	return c
 }
 
 func bounceJob(ctx context.Context, o *output, c *client.Client, job string, r api.BounceRequest, f waitFlags) error {
-	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	ctx, cancel := await.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	w, err := c.Bounce(ctx, job, r, client.WriteOptions{})
 	if err != nil {
@@ -276,7 +280,7 @@ On a terminal, the name of a service restarts all its instances, as "perigee bou
 				return restartJob(cmd.Context(), a, c, t.job,
 					api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}, Unchecked: unchecked})
 			case !instance:
-				return usageErrorf("%q is not an instance: write it as team/stage/name/0", args[0])
+				return exit.Usagef("%q is not an instance: write it as team/stage/name/0", args[0])
 			}
 			restart := c.RestartInstance
 			if unchecked {

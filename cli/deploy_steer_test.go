@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // TestPause_AndResume checks that the command line must say whether it means a job or its deploy, if both
@@ -32,7 +33,7 @@ func TestPause_AndResume(t *testing.T) {
 			"POST " + helloPath + "/pause?reason=lunch", "its tasks"},
 		{"for a time", false, nil, []string{"pause", "--for", "1h"}, 0,
 			"POST " + helloPath + "/pause?for=1h0m0s", "in 1h:"},
-		{"deploy in progress", false, activeDeploy(), []string{"pause"}, codeUsage, "", "--tasks"},
+		{"deploy in progress", false, activeDeploy(), []string{"pause"}, exit.Usage, "", "--tasks"},
 		{"its deploy", false, activeDeploy(), []string{"pause", "--deploy"}, 0,
 			"POST " + helloPath + "/deploys/current/pause", "Deploy 4 of web/devel/hello is paused"},
 		{"its tasks", false, activeDeploy(), []string{"pause", "--tasks"}, 0,
@@ -42,7 +43,7 @@ func TestPause_AndResume(t *testing.T) {
 			"POST " + helloPath + "/resume", "is resumed"},
 		{"deploy paused", false, still, []string{"resume"}, 0, "POST " + helloPath + "/deploys/current/resume",
 			"continues"},
-		{"both paused", true, still, []string{"resume"}, codeUsage, "", "--deploy"},
+		{"both paused", true, still, []string{"resume"}, exit.Usage, "", "--deploy"},
 		{"both paused, its tasks", true, still, []string{"resume", "--tasks"}, 0,
 			"POST " + helloPath + "/resume", "is resumed"},
 		{"both paused, its deploy", true, still, []string{"resume", "--deploy"}, 0,
@@ -126,6 +127,6 @@ func TestSteer(t *testing.T) {
 		require.Contains(t, out, c.wantText, c.args)
 	}
 	code, _, errs := r.run("rollback", "web/devel/hello")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "Undo deploy 4 of web/devel/hello")
 }

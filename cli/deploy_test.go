@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 )
 
@@ -144,7 +145,7 @@ func testDeploy_TimesOut(t *testing.T) {
 		"GET " + helloPath + "/deploys/4/events": []*api.Deploy{waits}, // the stream breaks off again and again
 	})
 	code, out, errs := r.run("deploy", file(t, oneJob), "--stage", "devel", "--timeout", "300ms")
-	require.Equal(t, codeTimedOut, code)
+	require.Equal(t, exit.TimedOut, code)
 	require.Contains(t, out, "waiting: "+waits.Rollout.Waits)
 	require.Contains(t, errs, "deploy 4 of web/devel/hello is still in progress after 300ms, and continues")
 	require.Contains(t, errs, "perigee deploy show web/devel/hello 4 --watch")
@@ -164,7 +165,7 @@ func TestDeploy_Interrupted(t *testing.T) {
 	var errs bytes.Buffer
 	code := Run(ctx, []string{"deploy", file(t, oneJob), "--stage", "devel"},
 		Streams{In: strings.NewReader(""), Out: out, Err: &errs, Environ: []string{"PERIGEE_API=" + r.url}})
-	require.Equal(t, codeInterrupted, code)
+	require.Equal(t, exit.Interrupted, code)
 	require.Equal(t,
 		"\ndeploy 4 of web/devel/hello continues: `perigee deploy show web/devel/hello 4 --watch` follows "+
 			"it, `perigee cancel web/devel/hello` ends it\n", errs.String())
@@ -227,28 +228,28 @@ func TestDeploy_Rejected(t *testing.T) {
 		code     int
 		wantText string
 	}{
-		{[]string{"deploy", one, "--stage", "prod"}, codeUsage, "Deploy web/prod/hello?\n"},
-		{[]string{"deploy", one, "--stage", "none"}, codeInvalid, "none"},
-		{[]string{"deploy", one, "--stage", "devel", "--link", "build"}, codeUsage, "NAME=URL"},
+		{[]string{"deploy", one, "--stage", "prod"}, exit.Usage, "Deploy web/prod/hello?\n"},
+		{[]string{"deploy", one, "--stage", "none"}, exit.Invalid, "none"},
+		{[]string{"deploy", one, "--stage", "devel", "--link", "build"}, exit.Usage, "NAME=URL"},
 		{[]string{"deploy", one, "--stage", "devel", "--link", "a=http://x", "--link", "a=http://y"},
-			codeUsage, "twice"},
-		{[]string{"deploy", one, "--stage", "devel", "--wait", "--detach"}, codeUsage, "detach"},
-		{[]string{"deploy", one, "--stage", "devel", "--detach", "--timeout", "1m"}, codeUsage, "timeout"},
-		{[]string{"deploy", three, "--resume"}, codeUsage, "--only"},
-		{[]string{"deploy", three, "--only", "d"}, codeUsage, "it has web/devel/a, web/devel/b, web/devel/c"},
-		{[]string{"deploy", one, "--stage", "devel"}, codeConflict,
+			exit.Usage, "twice"},
+		{[]string{"deploy", one, "--stage", "devel", "--wait", "--detach"}, exit.Usage, "detach"},
+		{[]string{"deploy", one, "--stage", "devel", "--detach", "--timeout", "1m"}, exit.Usage, "timeout"},
+		{[]string{"deploy", three, "--resume"}, exit.Usage, "--only"},
+		{[]string{"deploy", three, "--only", "d"}, exit.Usage, "it has web/devel/a, web/devel/b, web/devel/c"},
+		{[]string{"deploy", one, "--stage", "devel"}, exit.Conflict,
 			"`perigee deploy show web/devel/hello 4 --watch` follows it, --replace ends it"},
-		{[]string{"rollback", "web/devel/hello", "--to", "0"}, codeUsage, "--to 0"},
-		{[]string{"rollback", "web/devel/hello"}, codeNotFound, "no /v1"},
-		{[]string{"deploy", "show", "web/devel/hello", "x"}, codeUsage, "not a deploy number"},
-		{[]string{"promote", "web/devel/hello", "0"}, codeUsage, "not a deploy number"},
-		{[]string{"restart", "web/devel/hello"}, codeUsage, "instances"},
-		{[]string{"cancel", "web/devel/hello/0"}, codeUsage, "perigee kill"},
-		{[]string{"scale", "web/devel/hello", "3", "--for", "-1h"}, codeUsage, "more than 0"},
-		{[]string{"skip-health", "web/devel/hello"}, codeUsage, "for"},
-		{[]string{"pause", "web/devel/hello", "--deploy", "--for", "1h"}, codeUsage, "for"},
-		{[]string{"endpoint", "list", "web/devel/hello", "--exec", "true"}, codeUsage, "--file"},
-		{[]string{"endpoint", "list", "web/devel/hello", "--file", "x"}, codeUsage, "haproxy-servers"},
+		{[]string{"rollback", "web/devel/hello", "--to", "0"}, exit.Usage, "--to 0"},
+		{[]string{"rollback", "web/devel/hello"}, exit.NotFound, "no /v1"},
+		{[]string{"deploy", "show", "web/devel/hello", "x"}, exit.Usage, "not a deploy number"},
+		{[]string{"promote", "web/devel/hello", "0"}, exit.Usage, "not a deploy number"},
+		{[]string{"restart", "web/devel/hello"}, exit.Usage, "instances"},
+		{[]string{"cancel", "web/devel/hello/0"}, exit.Usage, "perigee kill"},
+		{[]string{"scale", "web/devel/hello", "3", "--for", "-1h"}, exit.Usage, "more than 0"},
+		{[]string{"skip-health", "web/devel/hello"}, exit.Usage, "for"},
+		{[]string{"pause", "web/devel/hello", "--deploy", "--for", "1h"}, exit.Usage, "for"},
+		{[]string{"endpoint", "list", "web/devel/hello", "--exec", "true"}, exit.Usage, "--file"},
+		{[]string{"endpoint", "list", "web/devel/hello", "--file", "x"}, exit.Usage, "haproxy-servers"},
 	} {
 		code, _, errs := r.run(c.args...)
 		require.Equal(t, c.code, code, "%v: %s", c.args, errs)
@@ -283,7 +284,7 @@ func TestDeploy_SeveralJobs(t *testing.T) {
 	})
 	path := file(t, threeJobs)
 	code, out, errs := r.run("deploy", path, "-m", "all of it")
-	require.Equal(t, codeRolledBack, code, errs)
+	require.Equal(t, exit.RolledBack, code, errs)
 	require.Contains(t, out, "deploy 4 of web/devel/b was rolled back: it failed")
 	require.Contains(t, errs, "group g-1 was rolled back: deploy 4 of web/devel/b was rolled back")
 	sent := r.lastWrite()
@@ -314,7 +315,7 @@ func TestDeploy_SeveralNewJobs(t *testing.T) {
 	for _, gone := range []string{"before its deploy is asked for", "before that is followed"} {
 		r := newFakeAPI(t, responses)
 		code, _, errs := r.run("deploy", file(t, threeJobs))
-		require.Equal(t, codeRolledBack, code, "%s: %s", gone, errs)
+		require.Equal(t, exit.RolledBack, code, "%s: %s", gone, errs)
 		require.Contains(t, errs, "group g-1 was rolled back: deploy 1 of web/devel/a failed: exited with status 127",
 			gone)
 		responses["GET /v1/jobs/web/devel/a/deploys/1"] = activeDeploy()
@@ -327,7 +328,7 @@ func TestRollback_NamesItsTarget(t *testing.T) {
 		"GET " + helloPath:                api.Job{Job: "web/devel/hello", Deploy: 4, RollbackTo: 2},
 		"GET " + helloPath + "/deploys/2": api.Deploy{Number: 2, State: api.DeploySucceeded, Message: "build 41"},
 	}).run("rollback", "web/devel/hello")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Regexp(t, `back from deploy 4 to deploy 2 \(build 41, succeeded .*\)\?\n.*nothing was changed`, errs)
 }
 

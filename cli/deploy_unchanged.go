@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // failuresError returns the error for the failures of a response, or nil if it has none.
@@ -12,7 +13,7 @@ func failuresError(failures []string) error {
 	if len(failures) == 0 {
 		return nil
 	}
-	return &exitError{code: codeDeployFailed, err: errors.New(strings.Join(failures, "\n"))}
+	return &exit.Error{Code: exit.DeployFailed, Err: errors.New(strings.Join(failures, "\n"))}
 }
 
 // reportUnchanged reports a request that started no deploy.

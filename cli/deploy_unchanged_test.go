@@ -7,12 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestDeploy_OfAFailedSpecFailsUntilTheJobIsReady(t *testing.T) {
 	t.Parallel()
 	failed := endedDeploy(api.DeployFailed, "exited with status 1")
-	for want, failures := range map[int][]string{codeDeployFailed: {"it already has this spec, which failed"}, 0: {}} {
+	for want, failures := range map[int][]string{exit.DeployFailed: {"it already has this spec, which failed"}, 0: {}} {
 		written := api.WrittenDeploy{Deploy: *failed}
 		written.Failures = failures
 		r := newFakeAPI(t, map[string]any{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -17,7 +18,7 @@ type jobText struct{ job, text string }
 func fetchPlanWarnings(
 	ctx context.Context, c *client.Client, m *config.Manifest, timeout time.Duration,
 ) (warnings []jobText, err error) {
-	ctx, cancel := withOptionalTimeout(ctx, timeout)
+	ctx, cancel := await.WithTimeout(ctx, timeout)
 	defer cancel()
 	plans, err := fetchPlans(ctx, c, m)
 	switch {

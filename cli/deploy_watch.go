@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // frameInterval is the minimum time between two updates of the terminal.
@@ -25,7 +26,7 @@ type deployWatch struct {
 
 	view   rolloutView
 	log    deployLog
-	screen *screen // nil when printing lines
+	screen *layout.Screen // nil when printing lines
 	silent bool
 	// failureLogShown is set once the output of the task that made the deploy fail was shown.
 	failureLogShown bool
@@ -73,10 +74,10 @@ func (w *deployWatch) run(ctx context.Context) (*api.Deploy, error) {
 	}()
 	defer func() { <-ended }()
 	defer stop()
-	defer w.screen.close()
+	defer w.screen.Close()
 	defer func() {
 		if ctx.Err() != nil { // the output continues below the live view
-			w.screen.keepFrame()
+			w.screen.KeepFrame()
 		}
 	}()
 	frames := time.NewTicker(frameInterval)
@@ -117,7 +118,7 @@ func (w *deployWatch) handleUpdate(ctx context.Context, u deployUpdate) {
 		w.failureLogShown = true
 		w.draw()
 		for _, line := range w.failureLog(ctx, u.deploy) {
-			w.screen.queueLine(line)
+			w.screen.QueueLine(line)
 		}
 	}
 }
@@ -125,14 +126,14 @@ func (w *deployWatch) handleUpdate(ctx context.Context, u deployUpdate) {
 func (w *deployWatch) print(lines []progressLine) {
 	for _, n := range lines {
 		if !w.silent && (w.screen == nil || n.persistent) {
-			w.screen.printLine(w.Out, w.clock(w.now())+"  "+n.text)
+			w.screen.PrintLine(w.Out, w.clock(w.now())+"  "+n.text)
 		}
 	}
 }
 
 func (w *deployWatch) draw() {
 	if w.screen != nil && w.view.deploy != nil {
-		width, height := w.screen.size()
-		w.screen.draw(w.view.frame(width, height))
+		width, height := w.screen.Size()
+		w.screen.Draw(w.view.frame(width, height))
 	}
 }

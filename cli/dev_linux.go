@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/cli/dev"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func devCommand(a *app) *cobra.Command {
@@ -32,10 +33,10 @@ journal. Load balancers and other services in that file are really used.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			options.PortFallback = !cmd.Flags().Changed("api-listen")
 			if options.Agents < 1 || options.Agents > dev.MaxAgents {
-				return usageErrorf("--agents %d: it must be from 1 to %d", options.Agents, dev.MaxAgents)
+				return exit.Usagef("--agents %d: it must be from 1 to %d", options.Agents, dev.MaxAgents)
 			}
 			if options.FirstPort < 1024 || options.FirstPort > 60000 {
-				return usageErrorf("--first-port %d: it must be from 1024 to 60000", options.FirstPort)
+				return exit.Usagef("--first-port %d: it must be from 1024 to 60000", options.FirstPort)
 			}
 			options.RepositoriesFile = os.Getenv("PERIGEE_REPOSITORIES_FILE")
 			options.NoExamples = options.NoExamples || options.Repository != "" && options.Examples == ""

@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/doctor"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
 )
@@ -97,9 +98,9 @@ func (f *doctorFlags) options() (doctor.Options, error) {
 	o := doctor.Options{Agents: !f.noAgents, Timeout: f.timeout}
 	switch probe := f.probe || f.image != ""; {
 	case f.timeout < 0:
-		return o, usageErrorf("--timeout is negative: write it as 30s or 10m")
+		return o, exit.Usagef("--timeout is negative: write it as 30s or 10m")
 	case probe && f.noAgents:
-		return o, usageErrorf("probes run tasks on agents: leave out --no-agents")
+		return o, exit.Usagef("probes run tasks on agents: leave out --no-agents")
 	case probe:
 		o.Probe = &doctor.ProbeOptions{Team: f.team, Image: f.image, Timeout: cmp.Or(f.timeout, 5*time.Minute)}
 	}
@@ -154,7 +155,7 @@ func summarizeFindings(o *output, findings []doctor.Finding) error {
 			english.Count(count[doctor.Warning], "warning"))
 	}
 	if count[doctor.Failed] > 0 {
-		return &exitError{code: codeFailed, err: errors.New("a check failed"), quiet: true}
+		return &exit.Error{Code: exit.Failed, Err: errors.New("a check failed"), Quiet: true}
 	}
 	return nil
 }

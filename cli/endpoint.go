@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/endpoints"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
@@ -57,12 +58,12 @@ is reachable, files stay unchanged.`,
 			}
 			switch {
 			case f.command != "" && f.file == "":
-				return usageErrorf("--exec runs after a file has changed: name the file with --file")
+				return exit.Usagef("--exec runs after a file has changed: name the file with --file")
 			case f.file != "" && f.template == "":
-				return usageErrorf("--file needs --template: %s, or a file", strings.Join(endpoints.BuiltIn(), ", "))
+				return exit.Usagef("--file needs --template: %s, or a file", strings.Join(endpoints.BuiltIn(), ", "))
 			}
 			if err := endpoints.CheckFile(f.file); err != nil {
-				return usageErrorf("--file: %v", err)
+				return exit.Usagef("--file: %v", err)
 			}
 			return showEndpoints(cmd.Context(), a, selection, f)
 		},
@@ -84,7 +85,7 @@ is reachable, files stay unchanged.`,
 
 func checkSelection(selection discovery.Selection) error {
 	if len(selection.Jobs)+len(selection.Labels) == 0 {
-		return usageErrorf("name jobs, patterns such as 'web/prod/*', or a --label")
+		return exit.Usagef("name jobs, patterns such as 'web/prod/*', or a --label")
 	}
 	for _, job := range selection.Jobs {
 		if discovery.IsPattern(job) {
@@ -95,7 +96,7 @@ func checkSelection(selection discovery.Selection) error {
 		}
 	}
 	if _, err := selection.Check(); err != nil {
-		return usageErrorf("%v", err)
+		return exit.Usagef("%v", err)
 	}
 	return nil
 }
@@ -119,7 +120,7 @@ func showEndpoints(ctx context.Context, a *app, selection discovery.Selection, f
 	var t *endpoints.Template
 	if f.template != "" {
 		if t, err = endpoints.ReadTemplate(f.template, f.port); err != nil {
-			return &exitError{code: codeInvalid, err: err}
+			return &exit.Error{Code: exit.Invalid, Err: err}
 		}
 	}
 	follower := &endpoints.Follower{
@@ -183,7 +184,7 @@ func checkServices(ctx context.Context, c *client.Client, jobs []string) error {
 			return err
 		}
 		if j.Kind != api.KindService {
-			return usageErrorf("%s is a %s: only services have endpoints", name, j.Kind)
+			return exit.Usagef("%s is a %s: only services have endpoints", name, j.Kind)
 		}
 	}
 	return nil

@@ -22,7 +22,7 @@ func printEndpoints(o *output, services []endpoints.Service) error {
 			if e.Unconfirmed {
 				since += " (unconfirmed)"
 			}
-			t.add(s.Job, fmt.Sprint(e.Instance), e.Host, formatPairs(e.Ports), fmt.Sprint(e.Deploy),
+			t.Add(s.Job, fmt.Sprint(e.Instance), e.Host, formatPairs(e.Ports), fmt.Sprint(e.Deploy),
 				e.Task, since)
 		}
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/nearest"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 )
 
 func shortType(e *api.Event) string { return strings.TrimPrefix(e.Type, api.EventPrefix) }
@@ -39,9 +41,9 @@ func eventListCommand(a *app) *cobra.Command {
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if len(args) == 1 {
 				if f.Job != "" {
-					return usageErrorf("name the job once: as an argument, or with --job")
+					return exit.Usagef("name the job once: as an argument, or with --job")
 				}
-				if err := checkJob(args[0]); err != nil && !isJobPattern(args[0]) {
+				if err := checkJob(args[0]); err != nil && !jobpattern.Is(args[0]) {
 					return err
 				}
 				f.Job = args[0]

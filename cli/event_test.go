@@ -18,6 +18,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/eventtest"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // TestEventLine_OfEveryType checks that the line for every event type says what the event is about and
@@ -107,7 +108,7 @@ func TestEvents_StopsOnWriteError(t *testing.T) {
 	read, out := io.Pipe()
 	require.NoError(t, read.Close())
 	var errs bytes.Buffer
-	require.Equal(t, codeFailed,
+	require.Equal(t, exit.Failed,
 		Run(t.Context(), []string{"event", "list", "-f", "--api", newLossyServer(t).URL}, Streams{Out: out, Err: &errs}))
 	require.Contains(t, errs.String(), "error: io: read/write on closed pipe")
 }
@@ -132,7 +133,7 @@ func TestEvents_ListsWholeBacklogOrFails(t *testing.T) {
 	for _, c := range []struct {
 		name, backlogEnd string
 		code             int
-	}{{"complete", "i1-2-0", 0}, {"connection lost", "i1-3-0", codeFailed}} {
+	}{{"complete", "i1-2-0", 0}, {"connection lost", "i1-3-0", exit.Failed}} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(api.HeaderBacklogEnd, c.backlogEnd)
 			fmt.Fprint(w, "id: i1-2-0\ndata: {\"id\": \"i1-2-0\"}\n\n")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func execCommand(a *app) *cobra.Command {
@@ -70,7 +71,7 @@ needs the role operator and a --reason.`,
 	c.Flags().BoolVarP(&tty, "tty", "t", false, "")
 	must(errors.Join(c.Flags().MarkHidden("interactive"), c.Flags().MarkHidden("tty")))
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usageErrorf("%w; flags of the command that you want to run come after --: `perigee exec JOB/0 -- ls -l`",
+		return exit.Usagef("%w; flags of the command that you want to run come after --: `perigee exec JOB/0 -- ls -l`",
 			explainFlagError(c, err))
 	})
 	return c
@@ -83,7 +84,7 @@ func commandOrShell(args []string) ([]string, error) {
 	}
 	for _, arg := range args {
 		if !utf8.ValidString(arg) {
-			return nil, usageErrorf("the argument %q is not valid UTF-8: pass it on stdin, as with `xargs -0`", arg)
+			return nil, exit.Usagef("the argument %q is not valid UTF-8: pass it on stdin, as with `xargs -0`", arg)
 		}
 	}
 	return args, nil
@@ -112,7 +113,7 @@ func (a *app) exec(waits bool, run func(client.ExecStreams) (status int, err err
 	}
 	status, err := run(streams)
 	if err == nil && status != 0 {
-		return &exitError{code: status, err: errors.New("the command failed"), quiet: true}
+		return &exit.Error{Code: status, Err: errors.New("the command failed"), Quiet: true}
 	}
 	return err
 }
@@ -168,7 +169,7 @@ func runningTask(ctx context.Context, o *output, c *client.Client, t target) (st
 			return "", err
 		}
 		if run.Task == "" {
-			return "", notFoundf("run %s of %s has no task: it %s", run.ID, t.job, runStatePhrase(run.State))
+			return "", exit.NotFoundf("run %s of %s has no task: it %s", run.ID, t.job, runStatePhrase(run.State))
 		}
 		return run.Task, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestExec_RejectsInvalidUTF8(t *testing.T) {
@@ -15,7 +16,7 @@ func TestExec_RejectsInvalidUTF8(t *testing.T) {
 	r := newFakeAPI(t, map[string]any{"GET /v1/volumes/v1": api.PersistentVolume{ID: "v1"}})
 	for _, command := range [][]string{{"exec", "t-1"}, {"volume", "exec", "v1"}} {
 		code, _, errs := r.run(append(command, "--", "rm", "caf\xe9")...)
-		require.Equal(t, codeUsage, code)
+		require.Equal(t, exit.Usage, code)
 		require.Contains(t, errs, `"caf\xe9" is not valid UTF-8`)
 	}
 	require.Empty(t, r.lastWrite())

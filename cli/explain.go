@@ -419,7 +419,7 @@ func printPending(o *output, p api.PendingReason) {
 	}
 	t := o.table("  FILTER", "REJECTED", "REASON")
 	for _, r := range p.Refused {
-		t.add("  "+r.Filter, fmt.Sprintf("%d of %d agents", r.Agents, p.Agents), r.Detail)
+		t.Add("  "+r.Filter, fmt.Sprintf("%d of %d agents", r.Agents, p.Agents), r.Detail)
 	}
 	t.print()
 	if p.Nearest != "" {

@@ -31,11 +31,11 @@ func TestReference_IsCurrent(t *testing.T) {
 
 // exitStatusTable lists the constants in exit.go with their comments.
 func exitStatusTable(t *testing.T) string {
-	file, err := parser.ParseFile(token.NewFileSet(), "app_errors.go", nil, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "exit/exit.go", nil, parser.ParseComments)
 	require.NoError(t, err)
 	rows := [][]string{{"0", "Success. If the command waited for a deploy or for runs, they succeeded."}}
 	for node := range ast.Preorder(file) {
-		if c, ok := node.(*ast.ValueSpec); ok && strings.HasPrefix(c.Names[0].Name, "code") {
+		if c, ok := node.(*ast.ValueSpec); ok {
 			require.NotNil(t, c.Comment, "%s needs a comment for the reference", c.Names[0])
 			rows = append(rows, []string{c.Values[0].(*ast.BasicLit).Value, c.Comment.Text()})
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -83,12 +84,12 @@ func (p *historyFlags) filter(now time.Time) (f api.HistoryFilter, err error) {
 			return f, err
 		}
 		if p.from != "" {
-			return f, usageErrorf("--since and --from exclude each other: leave one out")
+			return f, exit.Usagef("--since and --from exclude each other: leave one out")
 		}
 		f.From = now.Add(-ago)
 	}
 	if f.Limit < 1 {
-		return f, usageErrorf("-n must be at least 1")
+		return f, exit.Usagef("-n must be at least 1")
 	}
 	f.States, f.Types = strict.Split(p.states), strict.Split(p.types)
 	f.Parameters, err = parsePairs("--param", "NAME=VALUE", p.parameters)
@@ -110,7 +111,7 @@ func parseTime(flag, text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, usageErrorf(
+	return time.Time{}, exit.Usagef(
 		"%s %q is not a time: write it as 2026-11-21T02:00:00Z, '2026-11-21 02:00' or 2026-11-21", flag, text)
 }
 
@@ -118,7 +119,7 @@ func parseTime(flag, text string) (time.Time, error) {
 func parseAgo(text string) (time.Duration, error) {
 	var d api.Duration
 	if err := d.UnmarshalText([]byte(text)); err != nil || d <= 0 {
-		return 0, usageErrorf("--since %q is not a duration: write it as 30m, 3h or 7d", text)
+		return 0, exit.Usagef("--since %q is not a duration: write it as 30m, 3h or 7d", text)
 	}
 	return d.Std(), nil
 }

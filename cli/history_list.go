@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 const noHistoryFormat = "No matching %s in history."
@@ -121,7 +122,7 @@ func pastRunCommand(a *app) *cobra.Command {
 				return err
 			}
 			if t.rest == "" {
-				return usageErrorf("%s is not a run: write it as team/stage/name/RUN", args[0])
+				return exit.Usagef("%s is not a run: write it as team/stage/name/RUN", args[0])
 			}
 			run, err := c.PastRun(cmd.Context(), t.job, t.rest)
 			if err != nil {
@@ -213,6 +214,6 @@ func pastEventCommand(a *app) *cobra.Command {
 			if err == nil || a.isJSON() {
 				return err
 			}
-			return &exitError{code: exitCode(err), err: errors.New(plain.Line(explainError(err)))}
+			return &exit.Error{Code: exitCode(err), Err: errors.New(plain.Line(explainError(err)))}
 		}}
 }

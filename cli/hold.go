@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func holdNoun(a *app) *cobra.Command {
@@ -80,7 +81,7 @@ their agents may return. The list shows this as replacements. It ends by itself,
 				return err
 			}
 			if strings.TrimSpace(reason) == "" {
-				return usageErrorf("give a --reason: everybody whose request is rejected sees it")
+				return exit.Usagef("give a --reason: everybody whose request is rejected sees it")
 			}
 			works := worksOf(args)
 			changed, err := c.HoldWork(cmd.Context(),

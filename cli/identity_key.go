@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
 )
 
 func signingKeyCommand(a *app) *cobra.Command {
@@ -116,6 +117,6 @@ func (s signingKeyChange) command(a *app) *cobra.Command {
 			return a.show(resp, func() { a.printf("Signing key %s is %s.\n", args[0], s.state) })
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }

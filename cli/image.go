@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -40,14 +41,14 @@ With --job, it uses that job's containerizer, and the registry login that its te
 				return err
 			}
 			if concurrency < 1 {
-				return usageErrorf("--at-once %d: it must be at least 1", concurrency)
+				return exit.Usagef("--at-once %d: it must be at least 1", concurrency)
 			}
 			c, err := a.client()
 			if err != nil {
 				return err
 			}
 			if job != "" {
-				if _, err := c.Job(cmd.Context(), job); exitCode(err) == codeNotFound {
+				if _, err := c.Job(cmd.Context(), job); exitCode(err) == exit.NotFound {
 					a.warn("there is no job " + job + ", so the image is pulled for the default containerizer")
 				}
 			}
@@ -82,9 +83,9 @@ func warmImage(
 	}
 	switch {
 	case len(agents) == 0:
-		return notFoundf("no agent matches: `perigee agent list` shows their attributes")
+		return exit.NotFoundf("no agent matches: `perigee agent list` shows their attributes")
 	case len(capable) == 0:
-		return failuref("no chosen agent runs container images: %s %s",
+		return exit.Failf("no chosen agent runs container images: %s %s",
 			agents[0].Host, cmp.Or(agents[0].NoImages, "is gone"))
 	}
 	if skipped := len(agents) - len(capable); skipped > 0 {
@@ -135,7 +136,7 @@ func warmImage(
 		return err
 	}
 	if failures > 0 {
-		return failuref("%d of %s do not have %s", failures, english.Count(len(capable), "agent"), first.Image)
+		return exit.Failf("%d of %s do not have %s", failures, english.Count(len(capable), "agent"), first.Image)
 	}
 	return ctx.Err()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/migrate"
 	"github.com/perigee-sched/perigee/migrate/singularity"
@@ -42,10 +43,10 @@ Perigee.`,
 			}
 			jobs, err := singularity.FetchJobs(cmd.Context(), source, flags.jobs)
 			if err != nil {
-				return failuref("%v", err)
+				return exit.Failf("%v", err)
 			}
 			if len(jobs) == 0 {
-				return notFoundf("%s has no requests", args[0])
+				return exit.NotFoundf("%s has no requests", args[0])
 			}
 			return flags.finish(cmd.Context(), a, "Singularity", jobs)
 		},
@@ -72,7 +73,7 @@ func (f *importFlags) add(c *cobra.Command, jobsUsage string) {
 // checkScope requires that --jobs has a team and a stage.
 func (f *importFlags) checkScope() error {
 	if _, _, _, err := api.ParseJobKey(f.jobs + "/name"); err != nil {
-		return usageErrorf("--jobs %s is not a team with a stage: write it as shop/prod", f.jobs)
+		return exit.Usagef("--jobs %s is not a team with a stage: write it as shop/prod", f.jobs)
 	}
 	return nil
 }
@@ -95,7 +96,7 @@ func (f *importFlags) server(a *app, name, url string) (*migrate.Server, error) 
 	for _, h := range f.headers {
 		name, value, ok := strings.Cut(h, ":")
 		if !ok {
-			return nil, usageErrorf("--header %q is not a header: write it as 'Authorization: Token …'", name)
+			return nil, exit.Usagef("--header %q is not a header: write it as 'Authorization: Token …'", name)
 		}
 		s.Header.Add(strings.TrimSpace(name), strings.TrimSpace(value))
 	}
@@ -109,7 +110,7 @@ func (f *importFlags) finish(ctx context.Context, a *app, source string, jobs []
 	}
 	unresolved, err := migrate.Write(f.dir, source, jobs)
 	if err != nil {
-		return failuref("%v", err)
+		return exit.Failf("%v", err)
 	}
 	a.printf("Wrote %s to %s. %s attention: read %s/REPORT.md.\n",
 		english.Count(len(jobs), "job file"), f.dir, english.Plural(unresolved, "needs", "need"), f.dir)

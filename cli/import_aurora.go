@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/migrate/aurora"
 )
 
@@ -36,29 +37,29 @@ the stage. --jobs chooses others.`,
 				return err
 			}
 			if err := selection.Check(); err != nil {
-				return usageErrorf("--only: %v", err)
+				return exit.Usagef("--only: %v", err)
 			}
 			var jobs []*aurora.Job
 			if strings.Contains(args[0], "://") {
 				if len(args) > 1 {
-					return usageErrorf("one Aurora at a time: %s and %s are two", args[0], args[1])
+					return exit.Usagef("one Aurora at a time: %s and %s are two", args[0], args[1])
 				}
 				source, err := flags.server(a, "Aurora", args[0])
 				if err != nil {
 					return err
 				}
 				if jobs, err = aurora.FetchJobs(cmd.Context(), source, selection); err != nil {
-					return failuref("%v", err)
+					return exit.Failf("%v", err)
 				}
 			} else {
 				for _, path := range args {
 					if _, err := os.Stat(path); err != nil {
-						return notFoundf(
+						return exit.NotFoundf(
 							"%v: name files of Aurora, or its address, such as http://aurora.example.com:8081", err)
 					}
 				}
 				if jobs, err = aurora.LoadFiles(cmd.Context(), python, args, bindings, selection); err != nil {
-					return failuref("%v", err)
+					return exit.Failf("%v", err)
 				}
 			}
 			if len(jobs) == 0 {
@@ -66,7 +67,7 @@ the stage. --jobs chooses others.`,
 				if len(selection) > 0 {
 					hint = ": none matches --only"
 				}
-				return notFoundf("%s: there are no jobs to import%s", strings.Join(args, ", "), hint)
+				return exit.NotFoundf("%s: there are no jobs to import%s", strings.Join(args, ", "), hint)
 			}
 			return flags.finish(cmd.Context(), a, "Aurora", aurora.Translate(jobs, team, stage))
 		},
@@ -94,7 +95,7 @@ func parseTeamAndStage(text string) (team, stage string, err error) {
 		_, _, _, err = api.ParseJobKey(team + "/stage/name")
 	}
 	if err != nil {
-		return "", "", usageErrorf("--jobs %s is not a team with a stage: write it as shop/prod, or as shop", text)
+		return "", "", exit.Usagef("--jobs %s is not a team with a stage: write it as shop/prod, or as shop", text)
 	}
 	return team, stage, nil
 }

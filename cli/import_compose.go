@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/migrate"
 	"github.com/perigee-sched/perigee/migrate/compose"
 )
@@ -40,9 +41,9 @@ With --jobs shop/prod, the service db becomes shop/prod/db. Give each project it
 			o.Scope, o.Files = flags.jobs, args
 			jobs, from, err := compose.Import(cmd.Context(), o)
 			if errors.Is(err, fs.ErrNotExist) {
-				return notFoundf("%v", err)
+				return exit.NotFoundf("%v", err)
 			} else if err != nil {
-				return failuref("%v", err)
+				return exit.Failf("%v", err)
 			}
 			if !flags.deploy.enabled { // which prints all notes
 				warnOfFormat(a.output, jobs[0])
@@ -78,7 +79,7 @@ func passVariables(o *compose.Options, flags []string) error {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
 			if value, ok = os.LookupEnv(name); !ok {
-				return usageErrorf("--env %s: your environment has no such variable: write it as %[1]s=VALUE", name)
+				return exit.Usagef("--env %s: your environment has no such variable: write it as %[1]s=VALUE", name)
 			}
 		}
 		migrate.Put(&o.Env, name, value)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -40,7 +41,7 @@ func (f *importDeployFlags) add(c *cobra.Command) {
 	c.PreRunE = func(*cobra.Command, []string) error {
 		f.keepsFiles = c.Flags().Changed("dir")
 		if i := slices.IndexFunc(own, func(flag *pflag.Flag) bool { return flag.Changed }); i >= 0 && !f.enabled {
-			return usageErrorf("--%s needs --deploy", own[i].Name)
+			return exit.Usagef("--%s needs --deploy", own[i].Name)
 		}
 		return nil
 	}
@@ -50,12 +51,12 @@ func (f *importDeployFlags) add(c *cobra.Command) {
 func (f *importDeployFlags) run(ctx context.Context, a *app, dir, source string, jobs []*migrate.Job) (err error) {
 	if !f.keepsFiles {
 		if dir, err = os.MkdirTemp("", "perigee-import-"); err != nil {
-			return failuref("%v", err)
+			return exit.Failf("%v", err)
 		}
 		defer os.RemoveAll(dir)
 	}
 	if _, err := migrate.Write(dir, source, jobs); err != nil {
-		return failuref("%v", err)
+		return exit.Failf("%v", err)
 	}
 	if err := f.review(a.Err, jobs); err != nil {
 		return err
@@ -86,7 +87,7 @@ func (f *importDeployFlags) review(log io.Writer, jobs []*migrate.Job) error {
 	for i, subject := range subjects {
 		subjects[i] = "--accept " + shellQuote(subject)
 	}
-	return &exitError{code: codeInvalid, err: errors.New("nothing is deployed, because these need attention:\n" +
+	return &exit.Error{Code: exit.Invalid, Err: errors.New("nothing is deployed, because these need attention:\n" +
 		lines + "Change the definition, or add the flags of those that you have dealt with:\n  " +
 		strings.Join(subjects, " "))}
 }

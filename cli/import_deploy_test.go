@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -57,7 +58,7 @@ func TestImportCompose_NeverReplacesAnotherProjectSilently(t *testing.T) {
 
 	server, dir := withJobOf("wiki"), t.TempDir()
 	code, _, errs := server.run(append(args, "--dir", dir)...)
-	require.Equal(t, codeInvalid, code, errs)
+	require.Equal(t, exit.Invalid, code, errs)
 	require.Contains(t, errs, conflict)
 	require.Empty(t, server.lastWrite())
 

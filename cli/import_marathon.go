@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/migrate/marathon"
 )
 
@@ -53,7 +54,7 @@ func importMarathon(ctx context.Context, a *app, flags *importFlags, only, sourc
 	}
 	for _, pattern := range only {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return usageErrorf("--only %q is not a pattern: write it as /shop, or with * for any text", pattern)
+			return exit.Usagef("--only %q is not a pattern: write it as /shop, or with * for any text", pattern)
 		}
 	}
 	docs, err := readMarathon(ctx, a, flags, sources)
@@ -63,11 +64,11 @@ func importMarathon(ctx context.Context, a *app, flags *importFlags, only, sourc
 	jobs, from, err := marathon.Translate(docs, marathon.Options{Scope: flags.jobs, Only: only, Now: time.Now()})
 	switch {
 	case err != nil:
-		return failuref("%v", err)
+		return exit.Failf("%v", err)
 	case len(jobs) == 0 && len(only) > 0:
-		return notFoundf("there are no apps or jobs to import: none matches --only")
+		return exit.NotFoundf("there are no apps or jobs to import: none matches --only")
 	case len(jobs) == 0:
-		return notFoundf("there are no apps or jobs to import")
+		return exit.NotFoundf("there are no apps or jobs to import")
 	}
 	return flags.finish(ctx, a, from, jobs)
 }
@@ -77,7 +78,7 @@ func readMarathon(ctx context.Context, a *app, flags *importFlags, sources []str
 		return readMarathonFiles(sources)
 	}
 	if len(sources) > 1 { // a login is for one server
-		return nil, usageErrorf("name either one address, or files")
+		return nil, exit.Usagef("name either one address, or files")
 	}
 	server, err := flags.server(a, "Marathon", sources[0])
 	if err != nil {
@@ -85,7 +86,7 @@ func readMarathon(ctx context.Context, a *app, flags *importFlags, sources []str
 	}
 	doc, err := marathon.Fetch(ctx, *server)
 	if err != nil {
-		return nil, failuref("%v", err)
+		return nil, exit.Failf("%v", err)
 	}
 	return []marathon.Document{doc}, nil
 }
@@ -94,12 +95,12 @@ func readMarathonFiles(paths []string) ([]marathon.Document, error) {
 	docs, errs := make([]marathon.Document, len(paths)), make([]error, len(paths))
 	for i, name := range paths {
 		if docs[i], errs[i] = marathon.ReadFile(name); errors.Is(errs[i], fs.ErrNotExist) {
-			return nil, notFoundf("%v: name JSON files, or an address such as http://marathon.example.com:8080",
+			return nil, exit.NotFoundf("%v: name JSON files, or an address such as http://marathon.example.com:8080",
 				errs[i])
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return nil, failuref("%v", err)
+		return nil, exit.Failf("%v", err)
 	}
 	return docs, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/migrate/compose"
 )
@@ -39,7 +40,7 @@ func checkProjects(ctx context.Context, o *output, c *client.Client, jobs []conf
 		}
 	}
 	if refuses && len(conflicts) > 0 {
-		return &exitError{code: codeInvalid, err: errors.New("nothing is deployed, because:\n  " +
+		return &exit.Error{Code: exit.Invalid, Err: errors.New("nothing is deployed, because:\n  " +
 			strings.Join(conflicts, "\n  ") + "\nGive each project its own team or stage with --jobs. If the two are " +
 			"the same project, set `name` in its Compose file, or add --accept " + projectSubject)}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/scaffold"
 )
 
@@ -32,7 +33,7 @@ into NAME.tar.gz. Existing files are never overwritten.`,
 				o.Source = args[0]
 			}
 			if o.Kind != "" && !slices.Contains(kinds, o.Kind) {
-				return usageErrorf("--kind %s: it must be service, batch or cron", o.Kind)
+				return exit.Usagef("--kind %s: it must be service, batch or cron", o.Kind)
 			}
 			if err := checkJob(o.Job); o.Job != "" && err != nil {
 				return err
@@ -48,10 +49,10 @@ into NAME.tar.gz. Existing files are never overwritten.`,
 			}
 			r, err := scaffold.Write(cmd.Context(), o)
 			if errors.Is(err, fs.ErrExist) {
-				return &exitError{code: codeConflict, err: err}
+				return &exit.Error{Code: exit.Conflict, Err: err}
 			}
 			if err != nil {
-				return &exitError{code: codeInvalid, err: err}
+				return &exit.Error{Code: exit.Invalid, Err: err}
 			}
 			return a.show(r, func() { printScaffold(a, r) })
 		},

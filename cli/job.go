@@ -12,6 +12,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/buildname"
 	"github.com/perigee-sched/perigee/internal/english"
 )
@@ -148,7 +150,7 @@ func allPages[T any](get func(cursor string) (*api.Page[T], error)) ([]T, error)
 func fetchNewest[T any](n int, get func(limit int, cursor string) (*api.Page[T], error)) ([]T, error) {
 	switch {
 	case n < 0:
-		return nil, usageErrorf("-n must not be negative")
+		return nil, exit.Usagef("-n must not be negative")
 	case n == 0:
 		n = 100
 	}
@@ -185,7 +187,7 @@ func jobTable(o *output, jobs []api.Job) *table {
 	if o.wide {
 		header = append(header, "CREATED", "CHANGED", "REVISION")
 	}
-	t := o.table(append(header, noteColumn)...)
+	t := o.table(append(header, layout.NoteColumn)...)
 	for _, j := range jobs {
 		row := []string{j.Job, string(j.Kind), o.health(j.Health), summarizeTasks(j),
 			formatLatestDeploy(o, j)}
@@ -195,7 +197,7 @@ func jobTable(o *output, jobs []api.Job) *table {
 		if o.wide {
 			row = append(row, o.ago(j.CreatedAt)+" ago", o.ago(j.UpdatedAt)+" ago", fmt.Sprint(j.Revision))
 		}
-		t.add(append(row, jobNote(o, j))...)
+		t.Add(append(row, jobNote(o, j))...)
 	}
 	return t
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func jobGrantCommand(a *app) *cobra.Command {
@@ -72,7 +73,7 @@ func jobGrantRemoveCommand(a *app) *cobra.Command {
 		Use: "remove JOB TEAM", Short: "Remove a job's role in a team", Args: cobra.ExactArgs(2),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if args[1] == "" { // the API would take the job's own team
-				return usageErrorf("TEAM is empty: `perigee identity grant show %s` lists the teams", args[0])
+				return exit.Usagef("TEAM is empty: `perigee identity grant show %s` lists the teams", args[0])
 			}
 			resp, err := c.RemoveJobGrant(cmd.Context(), args[0], args[1], client.WriteOptions{})
 			if err != nil {

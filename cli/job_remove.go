@@ -10,6 +10,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -27,14 +29,14 @@ func checkJob(job string) error {
 	}
 	if i := strings.LastIndexByte(job, '/'); i > 0 && i < len(job)-1 {
 		if _, _, _, err := api.ParseJobKey(job[:i]); err == nil {
-			return usageErrorf("%s is part of the job %s, not a job: `perigee task show %s` shows it",
+			return exit.Usagef("%s is part of the job %s, not a job: `perigee task show %s` shows it",
 				job, job[:i], job)
 		}
 	}
 	if slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(job)) {
-		return usageErrorf("%s is a file, not a job: `perigee deploy %s` deploys it", job, job)
+		return exit.Usagef("%s is a file, not a job: `perigee deploy %s` deploys it", job, job)
 	}
-	return usageErrorf("%w", err)
+	return exit.Usagef("%w", err)
 }
 
 func jobRemoveCommand(a *app) *cobra.Command {
@@ -64,6 +66,6 @@ func jobRemoveCommand(a *app) *cobra.Command {
 				args[0]+" is already being removed.")
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func killCommand(a *app) *cobra.Command {
@@ -39,7 +40,7 @@ JOB/RUN cancels a run. If you name its TASK instead, the run is retried as its j
 			}
 			hasGrace := cmd.Flags().Changed("grace")
 			if t.isRun() && hasGrace {
-				return usageErrorf("--grace is for a task: cancel the run first, and then name its task, "+
+				return exit.Usagef("--grace is for a task: cancel the run first, and then name its task, "+
 					"which `perigee task show %s` shows", args[0])
 			}
 			if t.isRun() {

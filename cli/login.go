@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/contexts"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/signin"
 	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
@@ -111,7 +112,7 @@ func (a *app) loginContext(f *contexts.File, args []string) (c *contexts.Context
 			return nil, err
 		}
 		if other, _ := normalizeURL(a.api); a.api != "" && other != c.URL {
-			return nil, usageErrorf("both %s and --api %s are given: remove one of them", c.URL, a.api)
+			return nil, exit.Usagef("both %s and --api %s are given: remove one of them", c.URL, a.api)
 		}
 		c.Name = a.contextName
 		if names := f.NamesAt(c.URL); c.Name == "" && len(names) > 1 {
@@ -136,7 +137,7 @@ func (a *app) loginContext(f *contexts.File, args []string) (c *contexts.Context
 // parseLoginURL requires a scheme, unlike --api: the default of http would expose the token.
 func parseLoginURL(text string) (string, error) {
 	if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil {
-		return "", usageErrorf("write the cluster's URL as https://HOST:PORT, or select a context with --context")
+		return "", exit.Usagef("write the cluster's URL as https://HOST:PORT, or select a context with --context")
 	}
 	return normalizeURL(text)
 }
@@ -153,10 +154,10 @@ func defaultContextName(cluster, address string) string {
 // checkContextName keeps a familiar name from pointing to another cluster.
 func checkContextName(f *contexts.File, c *contexts.Context) error {
 	if !contextNamePattern().MatchString(c.Name) {
-		return usageErrorf("%q cannot name a context: pass letters, digits, dots and hyphens as --context", c.Name)
+		return exit.Usagef("%q cannot name a context: pass letters, digits, dots and hyphens as --context", c.Name)
 	}
 	if old := f.Find(c.Name); old != nil && old.URL != c.URL {
-		return &exitError{code: codeConflict, err: fmt.Errorf("context %s already exists: "+
+		return &exit.Error{Code: exit.Conflict, Err: fmt.Errorf("context %s already exists: "+
 			"choose another name with --context, or run `perigee context remove %s`", old, c.Name)}
 	}
 	return nil
@@ -176,7 +177,8 @@ func loginMethods(ctx context.Context, base http.RoundTripper, url string) (*api
 	}
 	methods, err := anonymous.Login(ctx)
 	if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusNotFound {
-		return nil, notFoundf("there is no Perigee API at %s: check the port, and leave out a path such as /ui", url)
+		return nil, exit.NotFoundf(
+			"there is no Perigee API at %s: check the port, and leave out a path such as /ui", url)
 	}
 	return methods, err
 }
@@ -194,11 +196,11 @@ func (a *app) authenticate(ctx context.Context, c *contexts.Context, oidc *api.L
 	case oidc != nil && !f.withToken && a.token == "":
 		c.Session, err = a.signInWithBrowser(ctx, *oidc, f)
 		if err != nil {
-			return failuref("%w", err) // not to be reported as an unreachable scheduler
+			return exit.Failf("%w", err) // not to be reported as an unreachable scheduler
 		}
 		token = c.Session.Bearer()
 	case oidc == nil && (f.noBrowser || f.callbackPort != 0):
-		return usageErrorf("%s has no access.oidc.cli_client_id: sign in with --with-token", c)
+		return exit.Usagef("%s has no access.oidc.cli_client_id: sign in with --with-token", c)
 	default:
 		if token, err = a.promptForToken(ctx, c.String()); err != nil {
 			return err
@@ -211,7 +213,7 @@ func (a *app) authenticate(ctx context.Context, c *contexts.Context, oidc *api.L
 	}
 	caller, err := signedIn.Caller(ctx)
 	if isUnauthorized(err) {
-		return &exitError{code: codeRejected, err: fmt.Errorf("%s rejected the sign-in: %s\n"+
+		return &exit.Error{Code: exit.Rejected, Err: fmt.Errorf("%s rejected the sign-in: %s\n"+
 			"Check that the credentials are for this cluster, or ask an admin for a token", c, err)}
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/signin"
 )
 
@@ -58,11 +59,11 @@ func (a *app) promptForToken(ctx context.Context, cluster string) (string, error
 		}
 	}
 	if len(text) > maxTokenBytes {
-		return "", usageErrorf("the input is not a token: it has more than %d bytes", maxTokenBytes)
+		return "", exit.Usagef("the input is not a token: it has more than %d bytes", maxTokenBytes)
 	}
 	token, err := parseToken(string(strict.ToUTF8OrRaw(text)), "the input")
 	if err == nil && token == "" {
-		err = usageErrorf("%s needs a token, at the prompt or on standard input: "+
+		err = exit.Usagef("%s needs a token, at the prompt or on standard input: "+
 			"admins create tokens with `perigee token create`", cluster)
 	}
 	return token, err

@@ -5,12 +5,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
@@ -47,7 +50,7 @@ or run, the task and the line.`,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			a.outages.isFollowing = follow
 			if previous && follow {
-				return usageErrorf("--previous shows a finished attempt: leave out --follow")
+				return exit.Usagef("--previous shows a finished attempt: leave out --follow")
 			}
 			o := client.JobLogOptions{Lines: max(lines, -1), Follow: follow, Grep: grep}
 			if since != "" {
@@ -61,7 +64,7 @@ or run, the task and the line.`,
 				}
 			}
 			if isSearch(o) && previous {
-				return usageErrorf("--since and --grep include all attempts: leave out --previous")
+				return exit.Usagef("--since and --grep include all attempts: leave out --previous")
 			}
 			r := &logReader{
 				output:   a.output,
@@ -72,7 +75,7 @@ or run, the task and the line.`,
 				previous: previous,
 			}
 			r.selectStreams(stdout, stderr, grep != "")
-			if selectsSeveral(args) {
+			if jobpattern.SelectsSeveral(args) {
 				return r.printSeveral(cmd.Context(), args, o)
 			}
 			return r.printSource(cmd.Context(), args[0], o)
@@ -117,11 +120,11 @@ func (r *logReader) printSource(ctx context.Context, arg string, o client.JobLog
 		return err
 	}
 	if isSearch(o) && t.task != "" {
-		return usageErrorf("--since and --grep need a job, an instance or a run, not a task")
+		return exit.Usagef("--since and --grep need a job, an instance or a run, not a task")
 	}
 	if t.job != "" && isWorkflow(ctx, r.client, t.job) {
 		if isSearch(o) || r.previous {
-			return usageErrorf("--since, --grep and --previous need one task of a workflow: write it as JOB/RUN/TASK")
+			return exit.Usagef("--since, --grep and --previous need one task of a workflow: write it as JOB/RUN/TASK")
 		}
 		w, err := resolveWorkflowRun(ctx, r.client, arg)
 		if err != nil {
@@ -150,7 +153,7 @@ func (r *logReader) run(ctx context.Context, t target) error {
 		switch {
 		case ctx.Err() != nil:
 			return err
-		case exitCode(err) == codeNotFound:
+		case exitCode(err) == exit.NotFound:
 			missing = append(missing, err)
 		default:
 			firstErr = cmp.Or(firstErr, err)
@@ -247,3 +250,6 @@ func withReconnect(ctx context.Context, read func() error) error {
 		}
 	}
 }
+
+// reconnectDelay is the time between attempts to reach a scheduler.
+const reconnectDelay = 500 * time.Millisecond

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // attempts are tasks for the same instance or run, oldest first.
@@ -40,7 +41,7 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 			return nil, err
 		}
 		if len(found[n]) == 0 {
-			return nil, notFoundf("%s has no instance %d with a task", t.job, n)
+			return nil, exit.NotFoundf("%s has no instance %d with a task", t.job, n)
 		}
 		return []attempts{found[n]}, nil
 	case t.isRun():
@@ -49,7 +50,7 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 			return nil, err
 		}
 		if run.Task == "" && !r.follow {
-			return nil, notFoundf("run %s of %s wrote nothing: it %s", run.ID, t.job, runStatePhrase(run.State))
+			return nil, exit.NotFoundf("run %s of %s wrote nothing: it %s", run.ID, t.job, runStatePhrase(run.State))
 		}
 		return r.attemptsOfRun(ctx, run)
 	}
@@ -94,7 +95,7 @@ func (r *logReader) attemptsOfService(ctx context.Context, job *api.Job) ([]atte
 		}
 	}
 	if len(all) == 0 && !r.follow {
-		return nil, notFoundf("no task of %s has started yet; `perigee explain %s` shows why", job.Job, job.Job)
+		return nil, exit.NotFoundf("no task of %s has started yet; `perigee explain %s` shows why", job.Job, job.Job)
 	}
 	return all, nil
 }
@@ -128,7 +129,7 @@ func (r *logReader) attemptsOfRuns(ctx context.Context, job *api.Job) ([]attempt
 			job.Job, page.HistoryErr)
 	}
 	if len(found) == 0 && !r.follow {
-		return nil, notFoundf("no run of %s has written anything yet", job.Job)
+		return nil, exit.NotFoundf("no run of %s has written anything yet", job.Job)
 	}
 	return found, nil
 }
@@ -193,9 +194,9 @@ func (r *logReader) chooseAttempt(ctx context.Context, a attempts) (*api.Task, e
 		return t, nil
 	}
 	if r.previous {
-		return nil, notFoundf("%s has no finished attempt that is still kept", targetName(newest))
+		return nil, exit.NotFoundf("%s has no finished attempt that is still kept", targetName(newest))
 	}
-	return nil, notFoundf("%s has written nothing yet: %s; `perigee explain %s` shows why",
+	return nil, exit.NotFoundf("%s has written nothing yet: %s; `perigee explain %s` shows why",
 		targetName(newest), r.noOutputReason(newest), newest.Job)
 }
 

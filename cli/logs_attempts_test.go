@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // TestLogs_ShowNewestAttemptWithOutput checks that `logs` shows the newest attempt with output for each
@@ -42,10 +43,10 @@ web/devel/hello/2 has written nothing yet: it is pending; .perigee explain web/d
 	require.Zero(t, code, errs)
 	require.Equal(t, "one\n", out)
 	code, _, errs = r.run("logs", "--stdout", "web/devel/hello/2")
-	require.Equal(t, codeNotFound, code)
+	require.Equal(t, exit.NotFound, code)
 	require.Contains(t, errs, "perigee explain")
 	code, _, errs = r.run("logs", "--stdout", "web/devel/hello/0", "--previous")
-	require.Equal(t, codeNotFound, code)
+	require.Equal(t, exit.NotFound, code)
 	require.Contains(t, errs, "no finished attempt")
 
 	// The agent keeps the log for longer than the job lists its attempts.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -23,7 +25,7 @@ func (r *logReader) printSeveral(ctx context.Context, args []string, o client.Jo
 		return err
 	}
 	if r.follow && len(sources) > maxFollowedLogs {
-		return usageErrorf("these are %d jobs, and --follow takes at most %d: choose a narrower pattern",
+		return exit.Usagef("these are %d jobs, and --follow takes at most %d: choose a narrower pattern",
 			len(sources), maxFollowedLogs)
 	}
 	r.namesJobs = true
@@ -32,7 +34,7 @@ func (r *logReader) printSeveral(ctx context.Context, args []string, o client.Jo
 	}
 	// A pattern also matches jobs that have not run yet, or lack the process.
 	isAbsent := func(source string, err error) bool {
-		return exitCode(err) == codeNotFound && !slices.Contains(args, source)
+		return exitCode(err) == exit.NotFound && !slices.Contains(args, source)
 	}
 	results := r.readAll(ctx, sources, o, func(source string, err error) {
 		if isAbsent(source, err) {
@@ -56,8 +58,8 @@ func (r *logReader) printSeveral(ctx context.Context, args []string, o client.Jo
 	if len(errs) == 0 {
 		return nil
 	}
-	return &exitError{code: combinedExitCode(errs),
-		err: fmt.Errorf("cannot read the logs of %s", english.List(failed, maxJobsNamed))}
+	return &exit.Error{Code: combinedExitCode(errs),
+		Err: fmt.Errorf("cannot read the logs of %s", english.List(failed, maxJobsNamed))}
 }
 
 // readAll prints the sources, and returns the result of each. It reports a failure at once, since the others may be
@@ -94,7 +96,7 @@ func expandLogSources(ctx context.Context, c *client.Client, args []string) (sou
 	seen := map[string]bool{}
 	for _, arg := range args {
 		names := []string{arg}
-		if hasJobPattern(arg) {
+		if jobpattern.Begins(arg) {
 			names, err = jobsWithLogs(ctx, c, arg)
 		}
 		if err != nil {

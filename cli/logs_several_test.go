@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // workersWithLogs returns the responses for n services that have each written a line.
@@ -32,7 +33,7 @@ func TestLogs_OfSeveralJobsOutliveAFailure(t *testing.T) {
 	delete(responses, "GET /v1/jobs/web/prod/w-8/log")
 	for _, follow := range []string{"--follow=false", "--follow"} {
 		code, out, errs := newFakeAPI(t, responses).run("logs", follow, "--since", "1h", "web/*/w-*", "web/prod/w-1")
-		require.Equal(t, codeRejected, code, errs)
+		require.Equal(t, exit.Rejected, code, errs)
 		require.Equal(t, 102, strings.Count(out, "hello"))
 		require.Contains(t, out, "web/prod/w-103/0 │ hello\n")
 		require.Contains(t, errs, "cannot read the logs of web/prod/w-7\n")
@@ -42,6 +43,6 @@ func TestLogs_OfSeveralJobsOutliveAFailure(t *testing.T) {
 func TestLogs_LimitsTheJobsThatItFollows(t *testing.T) {
 	t.Parallel()
 	code, _, errs := newFakeAPI(t, workersWithLogs(maxFollowedLogs+1)).run("logs", "-f", "*/*/*")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "at most 500")
 }

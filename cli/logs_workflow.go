@@ -10,6 +10,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -44,7 +46,7 @@ func logTarget(ctx context.Context, o *output, c *client.Client, arg string) (ta
 			return target{job: task.Job, rest: found.Run}, nil
 		}
 		if id = found.Earlier; id == "" {
-			return t, notFoundf("%s has no log, since it has not run: %s",
+			return t, exit.NotFoundf("%s has no log, since it has not run: %s",
 				arg, joinNonEmpty(": ", strings.ReplaceAll(found.State, "_", " "), found.Reason))
 		}
 	}
@@ -65,7 +67,7 @@ func fetchWorkflowTask(ctx context.Context, c *client.Client, job, run, name str
 	if i := slices.IndexFunc(w.Tasks, func(t api.TaskProgress) bool { return t.Name == name }); i >= 0 {
 		return &w.Tasks[i], nil
 	}
-	return nil, notFoundf("run %s of %s has no task %s: `perigee workflow show %[2]s/%[1]s` lists its tasks",
+	return nil, exit.NotFoundf("run %s of %s has no task %s: `perigee workflow show %[2]s/%[1]s` lists its tasks",
 		run, job, name)
 }
 
@@ -88,7 +90,7 @@ func findItem(ctx context.Context, c *client.Client, job, run, task, name string
 			return items[i], nil
 		}
 	}
-	return api.ItemProgress{}, notFoundf("%s has no item %q: `perigee workflow items %s/%s %[1]s` lists them",
+	return api.ItemProgress{}, exit.NotFoundf("%s has no item %q: `perigee workflow items %s/%s %[1]s` lists them",
 		task, name, job, run)
 }
 
@@ -141,7 +143,7 @@ func (r *logReader) printWorkflow(ctx context.Context, w *api.WorkflowRun) error
 		return state == "failed" || !hasFailure && state != "waiting"
 	})
 	if err == nil && len(l.printed) == 0 {
-		return notFoundf("no task of run %s of %s has started: it %s", w.ID, w.Job, runStatePhrase(w.State))
+		return exit.NotFoundf("no task of run %s of %s has started: it %s", w.ID, w.Job, runStatePhrase(w.State))
 	}
 	return err
 }
@@ -196,13 +198,13 @@ func (l *workflowLog) printRun(ctx context.Context, job, id string) error {
 
 // followTasks prints the log of each workflow task and item as it ends, until the workflow run ends.
 func (l *workflowLog) followTasks(ctx context.Context) error {
-	events, err := openWatch(ctx, l.client, client.EventFilter{
+	events, err := await.Open(ctx, l.client, client.EventFilter{
 		Job: api.JobKey(l.job).Scope() + "/*", Type: "run.succeeded,run.failed,run.cancelled",
 	})
 	if err != nil {
 		return err
 	}
-	defer events.close()
+	defer events.Close()
 	for {
 		w, err := l.client.WorkflowRun(ctx, l.job, l.run)
 		if err != nil {
@@ -220,9 +222,9 @@ func (l *workflowLog) followTasks(ctx context.Context) error {
 
 // printEvents prints the logs of child runs as events report their end, until the workflow run ends or events were
 // missed.
-func (l *workflowLog) printEvents(ctx context.Context, events *eventWatch, w *api.WorkflowRun) error {
+func (l *workflowLog) printEvents(ctx context.Context, events *await.Watch, w *api.WorkflowRun) error {
 	for {
-		switch e, missed, err := events.next(ctx, pollInterval); {
+		switch e, missed, err := events.Next(ctx, await.PollInterval); {
 		case err != nil, missed, e != nil && e.Data.Job == l.job && e.Data.Run == l.run:
 			return err
 		case e != nil && slices.ContainsFunc(w.Tasks, func(t api.TaskProgress) bool { return t.Job == e.Data.Job }):

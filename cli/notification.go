@@ -10,13 +10,14 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // checkNotification rejects the ID of a plain webhook.
 func checkNotification(cmd *cobra.Command, c *client.Client, args []string) error {
 	w, err := c.Webhook(cmd.Context(), args[0])
 	if err == nil && w.Format == "" {
-		return notFoundf("%s is a webhook, not a notification: see `perigee webhook show %[1]s`", args[0])
+		return exit.NotFoundf("%s is a webhook, not a notification: see `perigee webhook show %[1]s`", args[0])
 	}
 	return err
 }
@@ -58,7 +59,7 @@ It also accepts types of events, such as task.lost.`,
 			r.URL = api.NotificationURL(args[0])
 			r.Format = cmp.Or(r.Format, api.FormatFor(r.URL))
 			if r.Format == "" {
-				return usageErrorf("the URL is neither Slack's nor Teams': say with --format which messages it " +
+				return exit.Usagef("the URL is neither Slack's nor Teams': say with --format which messages it " +
 					"accepts, slack or teams")
 			}
 			var err error
@@ -117,7 +118,7 @@ func topicsToTypes(topics []string) ([]string, error) {
 			for _, t := range api.Topics() {
 				names = append(names, t.Name)
 			}
-			return nil, usageErrorf("--on %s is not known: it must be one of %s, or a type of events", name,
+			return nil, exit.Usagef("--on %s is not known: it must be one of %s, or a type of events", name,
 				strings.Join(names, ", "))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestNotificationRemove_RejectsPlainWebhooks(t *testing.T) {
@@ -15,7 +16,7 @@ func TestNotificationRemove_RejectsPlainWebhooks(t *testing.T) {
 		"DELETE /v1/webhooks/chat": api.Changed{Changed: true},
 	})
 	code, _, errs := r.run("notification", "remove", "plain", "--yes")
-	require.Equal(t, codeNotFound, code)
+	require.Equal(t, exit.NotFound, code)
 	require.Contains(t, errs, "not a notification")
 	require.Empty(t, r.lastWrite())
 

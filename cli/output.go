@@ -18,6 +18,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -26,7 +27,7 @@ func outputNoun(a *app) *cobra.Command {
 	download := outputsCommand(a)
 	download.PreRunE = func(cmd *cobra.Command, args []string) error {
 		if all, _ := cmd.Flags().GetBool("all"); len(args) == 1 && !all {
-			return usageErrorf("name the files to download, or pass --all")
+			return exit.Usagef("name the files to download, or pass --all")
 		}
 		return nil
 	}
@@ -64,7 +65,7 @@ Each run's files go into a directory named after the run.`,
 			}
 			if cmd.Flags().Changed("group") {
 				if t.job == "" || t.rest != "" || group == "" {
-					return usageErrorf("name a job and a group of its runs: `perigee output list JOB --group GROUP`")
+					return exit.Usagef("name a job and a group of its runs: `perigee output list JOB --group GROUP`")
 				}
 				runs, err := a.groupOutputs(cmd.Context(), c, t.job, group)
 				if err != nil {
@@ -116,7 +117,7 @@ func endedTask(ctx context.Context, c *client.Client, t target) (string, error) 
 	case t.isRun():
 		run, err := c.Run(ctx, t.job, t.rest)
 		if err == nil && run.Task == "" {
-			err = notFoundf("run %s of %s has no outputs: it %s", run.ID, t.job, runStatePhrase(run.State))
+			err = exit.NotFoundf("run %s of %s has no outputs: it %s", run.ID, t.job, runStatePhrase(run.State))
 		}
 		if err != nil {
 			return "", err
@@ -127,7 +128,7 @@ func endedTask(ctx context.Context, c *client.Client, t target) (string, error) 
 			return task.Instance != nil && *task.Instance == n
 		})
 		if err == nil && ended == "" {
-			err = notFoundf("%s has no instance %d with a task that has ended", t.job, n)
+			err = exit.NotFoundf("%s has no instance %d with a task that has ended", t.job, n)
 		}
 		return ended, err
 	}
@@ -230,18 +231,18 @@ func (s outputSelection) apply(outputs []api.Output, owner string) (files []api.
 			continue
 		}
 		if idx := slices.IndexFunc(outputs, isNamed); idx >= 0 {
-			return nil, notFoundf("%s was not uploaded: %s", name, outputs[idx].Error)
+			return nil, exit.NotFoundf("%s was not uploaded: %s", name, outputs[idx].Error)
 		}
 		pattern, exclude := strings.CutPrefix(name, "!")
 		globs := api.ExpandOutputs([]string{path.Clean(pattern)})
 		matches := func(f api.Output) bool { ok, _ := globs.Match(f.Path); return ok }
 		switch {
 		case exclude && i == 0 && !s.all:
-			return nil, usageErrorf("%s has nothing to exclude from: name files before it, or add --all", name)
+			return nil, exit.Usagef("%s has nothing to exclude from: name files before it, or add --all", name)
 		case exclude:
 			files = slices.DeleteFunc(files, matches)
 		case !slices.ContainsFunc(uploaded, matches):
-			return nil, notFoundf("%s has no output %s", owner, name)
+			return nil, exit.NotFoundf("%s has no output %s", owner, name)
 		default:
 			files = append(files,
 				slices.DeleteFunc(slices.Clone(uploaded), func(f api.Output) bool { return !matches(f) })...)

@@ -9,6 +9,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 )
 
 // pauseScope selects whether `pause` and `resume` act on the deploy or on the job's tasks. It is needed if both are
@@ -46,7 +49,7 @@ and stops no tasks, --tasks stops the tasks.` + bulkHelp,
 			if err := checkFor(cmd, f.duration); err != nil {
 				return err
 			}
-			if selectsSeveral(args) {
+			if jobpattern.SelectsSeveral(args) {
 				return f.bulkPause(c, yes).run(cmd, a, c, args)
 			}
 			if f.deploy {
@@ -68,7 +71,7 @@ and stops no tasks, --tasks stops the tasks.` + bulkHelp,
 	}
 	f.add(c, "pause the deploy in progress", "stop the job's tasks, even while a deploy is in progress")
 	c.Flags().StringVar(&f.reason, "reason", "", "reason, shown to others")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before stopping a production service, or several jobs")
+	confirm.AddFlag(c, &yes, "do not ask before stopping a production service, or several jobs")
 	addForFlag(c, &f.duration, "resume the job after this time")
 	c.MarkFlagsMutuallyExclusive("deploy", "for")
 	return c
@@ -95,7 +98,7 @@ func (f pauseFlags) checkUnambiguous(j *api.Job) error {
 	if f.deploy || f.tasks || !hasActiveDeploy(j) || awaitsResume(j.LatestDeploy) {
 		return nil
 	}
-	return usageErrorf("deploy %d of %s is in progress, so choose what to pause:\n"+
+	return exit.Usagef("deploy %d of %s is in progress, so choose what to pause:\n"+
 		"  perigee pause %[2]s --deploy  pauses the deploy, and stops no tasks\n"+
 		"  perigee pause %[2]s --tasks   stops the job's tasks", j.LatestDeploy.Number, j.Job)
 }
@@ -161,7 +164,7 @@ system, such as Vault or a registry.` + bulkHelp,
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			f.deploy = f.deploy || f.unchecked
-			if selectsSeveral(args) {
+			if jobpattern.SelectsSeveral(args) {
 				return f.bulkResume(c, yes).run(cmd, a, c, args)
 			}
 			return f.resume(cmd.Context(), a.output, c, args[0], client.WriteOptions{})
@@ -170,7 +173,7 @@ system, such as Vault or a registry.` + bulkHelp,
 	f.add(c, "continue the deploy in progress", "start the job's tasks again")
 	addUncheckedFlag(c, &f.unchecked)
 	c.MarkFlagsMutuallyExclusive("unchecked", "tasks")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before resuming several jobs")
+	confirm.AddFlag(c, &yes, "do not ask before resuming several jobs")
 	return c
 }
 
@@ -214,7 +217,7 @@ func (f pauseScope) resume(
 		}
 		f.deploy = hasPausedDeploy(j)
 		if f.deploy && j.Paused {
-			return usageErrorf("both %s and its deploy %d are paused, so choose what to resume:\n"+
+			return exit.Usagef("both %s and its deploy %d are paused, so choose what to resume:\n"+
 				"  perigee resume %s --deploy  continues the deploy\n"+
 				"  perigee resume %s --tasks   starts the job's tasks", job, d.Number, job, job)
 		}

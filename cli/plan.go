@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/filediff"
@@ -87,7 +88,7 @@ func showPlans(o *output, plans []*api.Plan, pools []poolChange) error {
 	err := o.show(plans, func() { o.print(plansText(o, plans)) })
 	changesJobs := slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.Action != api.PlanNone })
 	if err == nil && (changesJobs || slices.ContainsFunc(pools, poolChange.differs)) {
-		return &exitError{code: codeChanges, err: errors.New("there is something to change"), quiet: true}
+		return &exit.Error{Code: exit.Changes, Err: errors.New("there is something to change"), Quiet: true}
 	}
 	return err
 }
@@ -181,7 +182,7 @@ func changesText(o *output, changes []api.SpecChange) string {
 	for _, c := range changes {
 		row, lines := changeRow(o, c), filediff.Of(c)
 		if lines == nil {
-			t.add(row...)
+			t.Add(row...)
 			continue
 		}
 		fmt.Fprintf(&diffs, "%s  %s\n", row[0], row[1])

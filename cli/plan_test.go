@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // TestPlan_OfAWorkflowWithItsJobs checks that jobs that need each other are planned together.
@@ -27,7 +28,7 @@ kind: batch
 command: "true"
 resources: {cpus: 0.1, memory: 32MiB}
 `))
-	require.Equal(t, codeChanges, code, errs)
+	require.Equal(t, exit.Changes, code, errs)
 	require.Regexp(t, `(?s)^web/prod/nightly .*\nweb/prod/load `, out)
 }
 
@@ -59,11 +60,11 @@ func TestPlan(t *testing.T) {
 	r := newFakeAPI(t, map[string]any{"POST " + helloPath + "/plan": p})
 	path := file(t, oneJob)
 	code, out, errs := r.run("plan", path, "--stage", "devel")
-	require.Equal(t, codeChanges, code)
+	require.Equal(t, exit.Changes, code)
 	require.Empty(t, errs)
 	golden(t, "plan.txt", out)
 	code, out, _ = r.run("plan", path, "--stage", "devel", "-o", "json")
-	require.Equal(t, codeChanges, code)
+	require.Equal(t, exit.Changes, code)
 	var plans []api.Plan
 	require.NoError(t, json.Unmarshal([]byte(out), &plans))
 	require.Len(t, plans, 1)
@@ -77,5 +78,5 @@ func TestPlan(t *testing.T) {
 	require.Zero(t, code)
 	require.Equal(t, "web/devel/hello  nothing to change from deploy 3\n", out)
 	code, _, _ = r.run("plan", file(t, strings.Replace(oneJob, "command", "comand", 1)), "--stage", "devel")
-	require.Equal(t, codeInvalid, code)
+	require.Equal(t, exit.Invalid, code)
 }

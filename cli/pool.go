@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -44,7 +45,7 @@ func poolCommand(a *app) *cobra.Command {
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			slots, err := strconv.Atoi(args[1])
 			if err != nil {
-				return usageErrorf("%q is not a number of slots", args[1])
+				return exit.Usagef("%q is not a number of slots", args[1])
 			}
 			request := api.PoolRequest{Slots: slots}
 			if slices.Equal(stages, []string{allStages}) {

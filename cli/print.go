@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // output holds a command's output streams and format: text, with or without a terminal, or JSON or YAML.
@@ -25,7 +26,7 @@ type output struct {
 	wide         bool   // show all columns of tables
 	terminal     bool   // Out is a terminal
 	color        bool
-	page         *page // set while text is being laid out
+	page         *layout.Page // set while text is being laid out
 	now          func() time.Time
 	apiURL       func() string  // address of the scheduler in use, for links to its manual; may be nil
 	onDisconnect func(error)    // called when a stream is lost, before it reconnects; may be nil
@@ -87,7 +88,7 @@ func (o *output) width() int {
 // size returns the size of the terminal, or a common size if it is unknown.
 func (o *output) size() (width, height int) {
 	if o.page != nil {
-		return o.page.width, o.page.height
+		return o.page.Width, o.page.Height
 	}
 	if s, ok := o.Out.(*errWriter); ok {
 		if f, ok := s.w.(*os.File); ok {

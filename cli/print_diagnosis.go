@@ -6,11 +6,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
-
-// commandPrompt precedes a command to copy.
-const commandPrompt = "$ "
 
 // diagnosisOf returns the diagnosis of a problem, with its message in place of a missing cause.
 func diagnosisOf(a api.Attention) api.Diagnosis {
@@ -26,7 +24,7 @@ func printDiagnosis(o *output, prefix string, d api.Diagnosis) {
 		o.println("  " + plain.Line(text))
 	}
 	if d.Command != "" {
-		o.println("  " + commandPrompt + plain.Line(d.Command))
+		o.println("  " + layout.CommandPrompt + plain.Line(d.Command))
 	}
 }
 

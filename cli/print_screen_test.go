@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // terminal emulates the control sequences that screen uses. Lines that scroll off the top enter the
@@ -121,17 +122,17 @@ func TestScreen_Redraws(t *testing.T) {
 	t.Parallel()
 	term := &terminal{width: 40, height: 10}
 	fmt.Fprint(term, "$ perigee deploy\n")
-	s := &screen{out: term, size: term.size}
-	s.draw([]string{"one", "two", "three"})
+	s := layout.NewScreen(term, term.size)
+	s.Draw([]string{"one", "two", "three"})
 	require.Equal(t, "$ perigee deploy\none\ntwo\nthree", term.String())
-	s.queueLine("12:00:00  it happened")
-	s.draw([]string{"uno", "two"})
+	s.QueueLine("12:00:00  it happened")
+	s.Draw([]string{"uno", "two"})
 	require.Equal(t, "$ perigee deploy\n12:00:00  it happened\nuno\ntwo", term.String())
 	n := len(term.writes)
-	s.draw([]string{"uno", "two"})
+	s.Draw([]string{"uno", "two"})
 	require.Len(t, term.writes, n, "what is the same is not written again")
-	s.queueLine("and more\nof it")
-	s.close()
+	s.QueueLine("and more\nof it")
+	s.Close()
 	require.Equal(t, "$ perigee deploy\n12:00:00  it happened\nand more\nof it", term.String())
 }
 
@@ -141,14 +142,14 @@ func TestScreen_Resizes(t *testing.T) {
 	t.Parallel()
 	term := &terminal{width: 60, height: 12}
 	fmt.Fprint(term, "$ perigee deploy\n")
-	s := &screen{out: term, size: term.size}
+	s := layout.NewScreen(term, term.size)
 	frame := []string{strings.Repeat("a", 50), "b", strings.Repeat("c", 100)}
-	s.draw(frame)
+	s.Draw(frame)
 	require.Equal(t, "$ perigee deploy\n"+frame[0]+"\nb\n"+strings.Repeat("c", 58)+"…", term.String())
 	for _, width := range []int{20, 35, 60, 25} {
 		term.resize(width)
-		s.draw(frame)
-		require.Equal(t, "$ perigee deploy\n"+clip(frame[0], width-1)+"\nb\n"+clip(frame[2], width-1),
+		s.Draw(frame)
+		require.Equal(t, "$ perigee deploy\n"+layout.Clip(frame[0], width-1)+"\nb\n"+layout.Clip(frame[2], width-1),
 			term.String(), width)
 	}
 }
@@ -158,25 +159,12 @@ func TestScreen_Resizes(t *testing.T) {
 func TestScreen_HigherThanTheTerminal(t *testing.T) {
 	t.Parallel()
 	term := &terminal{width: 40, height: 4}
-	s := &screen{out: term, size: term.size}
+	s := layout.NewScreen(term, term.size)
 	for i := range 5 {
-		s.queueLine(fmt.Sprint("line ", i))
-		s.draw([]string{"a", "b", "c", "d", "e"})
+		s.QueueLine(fmt.Sprint("line ", i))
+		s.Draw([]string{"a", "b", "c", "d", "e"})
 	}
 	require.Equal(t, "line 0\nline 1\nline 2\nline 3\nline 4\na\nb\nc", term.String())
-}
-
-func TestClip(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, "ab…", clip("abcd", 3))
-	require.Equal(t, "abcd", clip("abcd", 4))
-	require.Equal(t, "\x1b[31mab…\x1b[0m", clip("\x1b[31mabcd\x1b[0m", 3))
-	require.Equal(t, "日…", clip("日本語", 4))
-	require.Equal(t, 6, displayWidth("日本語"))
-	require.Equal(t, "a\ufffd…", clip("a\xffbcd", 3))
-	require.Equal(t, []string{"waits: one two three", "  four five six seven"},
-		wrap("waits: one two three four five six seven", 24, 3))
-	require.Equal(t, []string{strings.Repeat("x", 50)}, wrap(strings.Repeat("x", 50), 30, 3))
 }
 
 // play yields the messages of a recording with pauses between them. If the deploy is not over at the end,
@@ -202,7 +190,7 @@ func (r recording) play(pause time.Duration) func(context.Context) iter.Seq2[*ap
 
 func (r recording) watch(term *terminal, pause time.Duration) *deployWatch {
 	o := &output{Out: term, Err: term, now: time.Now, terminal: true, color: true}
-	return &deployWatch{output: o, follow: r.play(pause), screen: &screen{out: term, size: term.size},
+	return &deployWatch{output: o, follow: r.play(pause), screen: layout.NewScreen(term, term.size),
 		failureLog: func(context.Context, *api.Deploy) []string {
 			return []string{"  its last lines:", "    cannot open database"}
 		},

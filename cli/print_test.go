@@ -1,42 +1,15 @@
 package cli
 
 import (
-	"bytes"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
-
-func TestTable(t *testing.T) {
-	t.Parallel()
-	o := &output{color: true}
-	table := o.table("JOB", "STATE", "NOTE")
-	table.add("a/b/c", o.state("running"), "first\nsecond")
-	table.add("longer/b/c", o.state("in_progress"), "")
-	var out bytes.Buffer
-	out.WriteString(table.String())
-	require.Equal(t, "JOB         STATE        NOTE\n"+
-		"a/b/c       running      first second\n"+
-		"longer/b/c  in progress  -\n", ansiEscape().ReplaceAllString(out.String(), ""))
-	require.Contains(t, out.String(), "\x1b[32mrunning\x1b[0m")
-
-	out.Reset()
-	table.width = 50
-	table.rows[1][2] = "what is longer than the terminal has room for"
-	out.WriteString(table.String())
-	require.Contains(t, out.String(), "what is longer than the …\n")
-
-	out.Reset()
-	table.width = 30
-	table.rows[2][2] = "64608f5c-59d7-4b06-bb65-9e1bd025a476-S0-and-more-of-it"
-	out.WriteString(table.String())
-	require.Contains(t, out.String(), "what is longer than the terminal h…\n",
-		"with hardly any room left, the next line is used")
-	require.Contains(t, out.String(), "-S0-and-more-of-it\n", "an id is whole")
-}
 
 func TestAmounts(t *testing.T) {
 	t.Parallel()
@@ -74,6 +47,20 @@ func TestTarget(t *testing.T) {
 	}
 	for _, s := range []string{"", "a/b", "a/b/c/", "a/b/c/d/e", "A/b/c"} {
 		_, err := parseTarget(s)
-		require.Equal(t, codeUsage, exitCode(err), s)
+		require.Equal(t, exit.Usage, exitCode(err), s)
 	}
+}
+
+var ansiEscape = lazyregexp.New("\x1b\\[[0-9;]*m")
+
+func TestTable_AlignsColoredCells(t *testing.T) {
+	t.Parallel()
+	o := &output{color: true}
+	table := o.table("JOB", "STATE", "NOTE")
+	table.Add("a/b/c", o.state("running"), "first\nsecond")
+	table.Add("longer/b/c", o.state("in_progress"), "")
+	require.Equal(t, "JOB         STATE        NOTE\n"+
+		"a/b/c       running      first second\n"+
+		"longer/b/c  in progress  -\n", ansiEscape().ReplaceAllString(table.String(), ""))
+	require.Contains(t, table.String(), "\x1b[32mrunning\x1b[0m")
 }

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // shortDuration formats a duration in one unit: 5s, 3m, 2h, 4d.
@@ -58,10 +59,10 @@ func parsePairs(flag, form string, texts []string) (map[string]string, error) {
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" || value == "" && form == "NAME=URL" {
-			return nil, usageErrorf("%s %q is not %s", flag, text, form)
+			return nil, exit.Usagef("%s %q is not %s", flag, text, form)
 		}
 		if _, dup := pairs[name]; dup {
-			return nil, usageErrorf("%s %s is given twice", flag, name)
+			return nil, exit.Usagef("%s %s is given twice", flag, name)
 		}
 		if pairs == nil {
 			pairs = map[string]string{}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func profileCommand(a *app) *cobra.Command {
@@ -43,13 +44,13 @@ FILE must not exist. Its default name contains the kind and the time; - is stand
 			}
 			switch {
 			case !slices.Contains(kinds, kind):
-				return usageErrorf("%q is not a kind of profile: use one of %s", kind, strings.Join(kinds, ", "))
+				return exit.Usagef("%q is not a kind of profile: use one of %s", kind, strings.Join(kinds, ", "))
 			case cmd.Flags().Changed("seconds") && seconds < 1:
-				return usageErrorf("--seconds is %d; it must be at least 1", seconds)
+				return exit.Usagef("--seconds is %d; it must be at least 1", seconds)
 			case dest != standardStream:
 				return saveProfile(cmd.Context(), a.output, c, profileFile{File: dest, Kind: kind, seconds: seconds})
 			case a.terminal:
-				return usageErrorf("a profile is not text: name a file, or redirect the output")
+				return exit.Usagef("a profile is not text: name a file, or redirect the output")
 			}
 			p, err := c.Profile(cmd.Context(), kind, seconds)
 			if err == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -26,7 +27,7 @@ Autoscalers poll --need every 30 seconds: it prints only the number of machines.
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			if memory != "" {
 				if err := f.Memory.UnmarshalText([]byte(memory)); err != nil {
-					return usageErrorf("--memory: %v", err)
+					return exit.Usagef("--memory: %v", err)
 				}
 			}
 			q, err := c.Queue(cmd.Context(), f)

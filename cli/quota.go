@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func quotaCommand(a *app) *cobra.Command {
@@ -51,8 +52,8 @@ func printQuotas(o *output, quotas []api.Quota) {
 	}
 	t := o.table("TEAM", "STAGES", "CPUS", "MEMORY", "DISK", "GPUS", "WEIGHT", "PORTS")
 	for _, q := range quotas {
-		t.add(quotaRow(q, "production", q.ProductionUsed, q.ProductionPorts, q.Production)...)
-		t.add(quotaRow(q, "others", q.OtherUsed, q.OtherPorts, q.Other)...)
+		t.Add(quotaRow(q, "production", q.ProductionUsed, q.ProductionPorts, q.Production)...)
+		t.Add(quotaRow(q, "others", q.OtherUsed, q.OtherPorts, q.Other)...)
 	}
 	t.print()
 }
@@ -93,7 +94,7 @@ exceed the quota are rejected, and runs wait until the team uses less.`,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			isSet := cmd.Flags().Changed
 			if !isSet("production") && !isSet("other") && !isSet("weight") {
-				return usageErrorf(
+				return exit.Usagef(
 					"name a limit, such as --production cpus=40, or a --weight; `perigee quota remove` lifts the quota")
 			}
 			var r api.QuotaRequest
@@ -141,7 +142,7 @@ func parseAllowance(flag, text string) (*api.Allowance, error) {
 	}
 	limits, err := api.ParseAllowance(text)
 	if err != nil {
-		return nil, usageErrorf("%s: %v", flag, err)
+		return nil, exit.Usagef("%s: %v", flag, err)
 	}
 	return cmp.Or(limits, &api.Allowance{}), nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -60,6 +61,6 @@ but slowly. Without arguments, it covers all services that you may deploy.`,
 		}),
 	}
 	c.Flags().BoolVar(&plan, "plan", false, "only show what would move")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	confirm.AddFlag(c, &yes, "do not ask")
 	return c
 }

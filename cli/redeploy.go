@@ -10,6 +10,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func redeployCommand(a *app) *cobra.Command {
@@ -32,7 +34,7 @@ and the status is 13.`,
 			if err != nil {
 				return err
 			}
-			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)
+			ctx, cancel := await.WithTimeout(cmd.Context(), wait.timeout)
 			defer cancel()
 			j, err := c.Job(ctx, args[0])
 			if err != nil {
@@ -41,14 +43,14 @@ and the status is 13.`,
 			r.BasedOn = &j.IntentRevision // the request is repeated while images are copied to the mirror
 			w, err := c.Redeploy(ctx, args[0], r, client.WriteOptions{})
 			if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
-				return &exitError{code: codeSuperseded, err: err}
+				return &exit.Error{Code: exit.Superseded, Err: err}
 			}
 			if err != nil {
 				return explainDeployConflict(a.output, err, "--replace")
 			}
 			if !w.Changed && hasLostSource(ctx, c, args[0]) {
 				a.warn(w.Warnings...)
-				return failuref("no tag of %s has moved, so its image or artifact is still gone", args[0])
+				return exit.Failf("no tag of %s has moved, so its image or artifact is still gone", args[0])
 			}
 			return followStarted(ctx, a.output, c, w, wait)
 		}),

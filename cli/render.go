@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -23,7 +24,7 @@ an array of specs, as the HTTP API takes them.`,
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if allStages && f.stage != "" {
-				return usageErrorf("--stage chooses one stage, --all-stages takes all: leave out one of them")
+				return exit.Usagef("--stage chooses one stage, --all-stages takes all: leave out one of them")
 			}
 			o := f.options(a.In)
 			o.AllStages = allStages

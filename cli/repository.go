@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func repositoryCommand(a *app) *cobra.Command {
@@ -92,13 +93,13 @@ pool was changed by hand or an orphaned job still runs on its schedule, otherwis
 			}
 			switch {
 			case r.State == api.RepositoryFailing:
-				return &exitError{
-					code: codeFailed, err: errors.New("the newest commit is not deployed"), quiet: a.isJSON(),
+				return &exit.Error{
+					Code: exit.Failed, Err: errors.New("the newest commit is not deployed"), Quiet: a.isJSON(),
 				}
 			case r.Sync[api.SyncFailed] > 0:
-				return &exitError{code: codeFailed, err: errors.New(r.Trouble()), quiet: a.isJSON()}
+				return &exit.Error{Code: exit.Failed, Err: errors.New(r.Trouble()), Quiet: a.isJSON()}
 			case len(r.OutOfSync) > 0:
-				return &exitError{code: codeChanges, err: errors.New(r.Trouble()), quiet: a.isJSON()}
+				return &exit.Error{Code: exit.Changes, Err: errors.New(r.Trouble()), Quiet: a.isJSON()}
 			}
 			return nil
 		}),

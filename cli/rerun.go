@@ -13,6 +13,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -40,7 +42,7 @@ failure is repeated once, even if several people ask at the same time.`,
 				return err
 			}
 			if t.job == "" || (t.rest == "") == (group == "") || t.rest != "" && !t.isRun() {
-				return usageErrorf(
+				return exit.Usagef(
 					"name a run, `perigee rerun JOB/RUN`, or a group of runs, `perigee rerun JOB --group GROUP`")
 			}
 			resources, err := parseResourceFlags(cmd)
@@ -49,11 +51,11 @@ failure is repeated once, even if several people ask at the same time.`,
 			}
 			switch {
 			case again && !t.isRun():
-				return usageErrorf("--again needs a run: --group repeats only the runs that have no rerun")
+				return exit.Usagef("--again needs a run: --group repeats only the runs that have no rerun")
 			case lostOutputs && t.isRun():
-				return usageErrorf("--lost-outputs needs --group: a run that you name is repeated in any case")
+				return exit.Usagef("--lost-outputs needs --group: a run that you name is repeated in any case")
 			}
-			ctx, cancel := withOptionalTimeout(cmd.Context(), f.timeout)
+			ctx, cancel := await.WithTimeout(cmd.Context(), f.timeout)
 			defer cancel()
 			if t.isRun() {
 				run := api.NewRun{RerunOf: t.rest, Deploy: deploy, Resources: resources, AfterCleanup: afterCleanup}
@@ -69,7 +71,7 @@ failure is repeated once, even if several people ask at the same time.`,
 				return planGroupRerun(ctx, a.output, c, t.job, request)
 			}
 			err = rerunGroup(ctx, a.output, c, t.job, request, f.wait)
-			return explainTimeout(err, ctx, "the runs have not finished after %s; they continue", f.timeout)
+			return await.ExplainTimeout(err, ctx, "the runs have not finished after %s; they continue", f.timeout)
 		}),
 	}
 	c.Flags().StringVar(&group, "group", "", "repeat all runs of this group that failed or were cancelled")
@@ -135,7 +137,7 @@ func expiredFailures(job, group string, result *api.GroupRerun) error {
 	if result.Expired == 0 {
 		return nil
 	}
-	return failuref("%s of %s in group %s did not succeed, and cannot be repeated: their parameters are no longer "+
+	return exit.Failf("%s of %s in group %s did not succeed, and cannot be repeated: their parameters are no longer "+
 		"kept\nStart that work again in a new group", english.Count(result.Expired, "run"), job, group)
 }
 
@@ -177,7 +179,7 @@ func planRerun(ctx context.Context, o *output, c *client.Client, job string, req
 		return err
 	}
 	if run.EndedAt == nil && !isWorkflow(ctx, c, job) { // only the scheduler knows that of a workflow
-		return &exitError{code: codeConflict, err: fmt.Errorf("run %s of %s has not ended yet", run.ID, job)}
+		return &exit.Error{Code: exit.Conflict, Err: fmt.Errorf("run %s of %s has not ended yet", run.ID, job)}
 	}
 	request.Plan = true
 	written, err := c.SubmitRuns(ctx, job, request, client.WriteOptions{})

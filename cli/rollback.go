@@ -13,6 +13,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -47,7 +50,7 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 				return err
 			}
 			if cmd.Flags().Changed("to") && to == 0 {
-				return usageErrorf("--to 0: `perigee deploy list %s` lists the deploys there are", args[0])
+				return exit.Usagef("--to 0: `perigee deploy list %s` lists the deploys there are", args[0])
 			}
 			r.To = uint32(to)
 			if plan {
@@ -60,11 +63,11 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 				}
 				shown.bind(&r)
 			}
-			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)
+			ctx, cancel := await.WithTimeout(cmd.Context(), wait.timeout)
 			defer cancel()
 			w, err := c.Rollback(ctx, args[0], r, client.WriteOptions{IdempotencyKey: key})
 			if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
-				return &exitError{code: codeSuperseded, err: err}
+				return &exit.Error{Code: exit.Superseded, Err: err}
 			}
 			if err != nil {
 				return explainDeployConflict(a.output, err, "--replace")
@@ -80,7 +83,7 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 	c.Flags().BoolVar(&r.Unchecked, "unchecked", false,
 		"do not check that the images and artifacts still exist, and stop working tasks without checking other systems")
 	c.Flags().BoolVar(&plan, "plan", false, "only show what would change")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	c.Flags().StringVar(&key, "idempotency-key", "",
 		"execute this request only once, even if it is repeated with the same key")
 	wait.add(c)
@@ -106,20 +109,20 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	p := rollbackPlan{Job: job, From: j.Deploy, To: cmp.Or(to, j.RollbackTo), Changes: []api.SpecChange{}}
 	if done := j.RolledBack; p.To == 0 && done != nil {
 		if done.Refused {
-			return &exitError{code: codeConflict, err: errors.New(done.Message)}
+			return &exit.Error{Code: exit.Conflict, Err: errors.New(done.Message)}
 		}
 		p.To, p.Reason = j.Deploy, done.Message
 		return o.show(p, func() { o.printf("Nothing would change, since %s.\n", done.Message) })
 	}
 	if p.To == 0 {
-		return notFoundf("%s has no deploy to return to: `perigee deploy list %[1]s` lists those for --to", job)
+		return exit.NotFoundf("%s has no deploy to return to: `perigee deploy list %[1]s` lists those for --to", job)
 	}
 	target, err := c.Deploy(ctx, job, p.To)
 	if err != nil {
 		return err
 	}
 	if j.Spec == nil || target.Spec == nil {
-		return failuref("the specs of deploys %d and %d cannot be compared, since one cannot be read", p.From, p.To)
+		return exit.Failf("the specs of deploys %d and %d cannot be compared, since one cannot be read", p.From, p.To)
 	}
 	target.Spec.Instances = j.Spec.Instances // a rollback keeps the number of instances
 	p.Changes = append(p.Changes, api.DiffDeploys(api.Deploy{Spec: j.Spec, Defaults: j.Defaults}, *target)...)
@@ -185,8 +188,8 @@ func (s shownRollback) checkSecrets(ctx context.Context, c *client.Client) error
 	for _, secret := range now.RollbackSecrets {
 		isSame := func(old api.RollbackSecret) bool { return old.Name == secret.Name && old.Version == secret.Version }
 		if !slices.ContainsFunc(s.to.RollbackSecrets, isSame) {
-			return &exitError{code: codeSuperseded,
-				err: fmt.Errorf("the rollback would now use %s, so nothing was changed", secret)}
+			return &exit.Error{Code: exit.Superseded,
+				Err: fmt.Errorf("the rollback would now use %s, so nothing was changed", secret)}
 		}
 	}
 	return nil

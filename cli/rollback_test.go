@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestExplain_SaysThatTheKeptSetIsIncompleteWhileTasksArePending(t *testing.T) {
@@ -45,9 +46,9 @@ func TestRollback_NamesSecrets(t *testing.T) {
 	shown := shownRollback{to: &api.Deploy{Job: job, Number: 2, RollbackSecrets: secrets}}
 	require.NoError(t, shown.checkSecrets(t.Context(), c))
 	shown.to.RollbackSecrets = []api.RollbackSecret{{Name: "web/db", Version: 3}}
-	require.Equal(t, codeSuperseded, exitCode(shown.checkSecrets(t.Context(), c)))
+	require.Equal(t, exit.Superseded, exitCode(shown.checkSecrets(t.Context(), c)))
 	code, _, _ := r.run("rollback", job, "--yes")
-	require.Equal(t, codeSuperseded, code)
+	require.Equal(t, exit.Superseded, code)
 }
 
 func TestRollback_RequestsWhatItShowed(t *testing.T) {

@@ -12,6 +12,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -105,27 +108,27 @@ func (f runFlags) newRun(cmd *cobra.Command) (api.NewRun, error) {
 	case err != nil:
 		return run, err
 	case f.count < 1 || f.count > api.MaxRunsPerCall:
-		return run, usageErrorf("--count %d: it must be from 1 to %d", f.count, api.MaxRunsPerCall)
+		return run, exit.Usagef("--count %d: it must be from 1 to %d", f.count, api.MaxRunsPerCall)
 	case f.each != "" && (f.count > 1 || f.logs):
-		return run, usageErrorf("--each starts its own number of runs: leave out --count and --logs")
+		return run, exit.Usagef("--each starts its own number of runs: leave out --count and --logs")
 	case f.each == "" && len(f.acceptRows) > 0:
-		return run, usageErrorf("--accept-row is for the file of --each: add that, or leave it out")
+		return run, exit.Usagef("--accept-row is for the file of --each: add that, or leave it out")
 	case f.logs && f.count > 1:
-		return run, usageErrorf("--logs is for one run: leave out --count, or read them with `perigee logs JOB/RUN`")
+		return run, exit.Usagef("--logs is for one run: leave out --count, or read them with `perigee logs JOB/RUN`")
 	}
 	return run, checkInputOfCopies(run, f.count)
 }
 
 func startRuns(ctx context.Context, o *output, c *client.Client, job string, run api.NewRun, f runFlags) error {
-	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	ctx, cancel := await.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	var w *eventWatch
+	var w *await.Watch
 	if f.wait || f.logs {
 		var err error
-		if w, err = openWatch(ctx, c, client.EventFilter{Job: job}); err != nil {
+		if w, err = await.Open(ctx, c, client.EventFilter{Job: job}); err != nil {
 			return err
 		}
-		defer w.close()
+		defer w.Close()
 	}
 	request := api.StartRuns{Runs: slices.Repeat([]api.NewRun{run}, f.count), Again: f.again}
 	written, err := c.SubmitRuns(ctx, job, request, client.WriteOptions{})
@@ -146,12 +149,12 @@ func startRuns(ctx context.Context, o *output, c *client.Client, job string, run
 
 // awaitRuns shows runs until they have ended, and returns an error unless all succeed. The watch must have been opened
 // before they started.
-func awaitRuns(ctx context.Context, o *output, w *eventWatch, job string, ids []string, f runFlags) (err error) {
+func awaitRuns(ctx context.Context, o *output, w *await.Watch, job string, ids []string, f runFlags) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &runWatch{
 		output:    o,
-		client:    w.client,
+		client:    w.Client(),
 		watch:     w,
 		job:       job,
 		began:     o.now(),
@@ -174,7 +177,7 @@ func awaitRuns(ctx context.Context, o *output, w *eventWatch, job string, ids []
 	}
 	logs.Wait() // print all output before the result
 	if err != nil {
-		return explainTimeout(err, ctx, "%s of %s not finished after %s; they continue",
+		return await.ExplainTimeout(err, ctx, "%s of %s not finished after %s; they continue",
 			english.Count(len(r.remaining), "run"), job, f.timeout)
 	}
 	return r.reportOutcome(ctx)
@@ -184,25 +187,25 @@ func awaitRuns(ctx context.Context, o *output, w *eventWatch, job string, ids []
 type runWatch struct {
 	*output
 	client       *client.Client
-	watch        *eventWatch
+	watch        *await.Watch
 	job          string
 	ids          []string
 	remaining    map[string]bool
 	unsuccessful []string // IDs of runs that did not succeed
-	screen       *screen
+	screen       *layout.Screen
 	quiet        bool // whether to print no events
 	began        time.Time
 }
 
 func (r *runWatch) run(ctx context.Context) error {
-	defer r.screen.close()
-	defer watchMesos(ctx, r.client, r.job)()
+	defer r.screen.Close()
+	defer await.PollMesos(ctx, r.client, r.job)()
 	for len(r.remaining) > 0 {
-		r.screen.draw([]string{
+		r.screen.Draw([]string{
 			fmt.Sprintf("%d of %d runs finished, %s",
 				len(r.ids)-len(r.remaining), len(r.ids), shortDuration(r.now().Sub(r.began))),
 		})
-		event, missed, err := r.watch.next(ctx, pollInterval)
+		event, missed, err := r.watch.Next(ctx, await.PollInterval)
 		switch {
 		case err != nil:
 			return err
@@ -221,7 +224,7 @@ func (r *runWatch) handleEvent(e *api.Event) {
 	// With many runs, only show how each one ends.
 	finished := strings.HasPrefix(shortType(e), "run.") && terminalRunStates[e.Data.State]
 	if !r.quiet && (finished || len(r.ids) <= 3) {
-		r.screen.printLine(r.Out, eventLine(r.output, e, false))
+		r.screen.PrintLine(r.Out, eventLine(r.output, e, false))
 	}
 	if r.quiet && !r.isJSON() && shortType(e) == "task.lost" { // it may have no log that says so
 		r.notice("task %s was lost%s%s", e.Data.Task, prefixed(" on ", e.Data.Host), prefixed(": ", e.Data.Message))
@@ -309,7 +312,7 @@ func (r *runWatch) reportOutcome(ctx context.Context) error {
 	if len(r.unsuccessful) > 1 {
 		text = fmt.Sprintf("%d of %d runs did not succeed; the first: %s", len(r.unsuccessful), len(r.ids), text)
 	}
-	return failuref("%s", text)
+	return exit.Failf("%s", text)
 }
 
 // logsHint returns the command that shows a run's output, or "" if there is none.

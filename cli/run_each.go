@@ -14,6 +14,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
@@ -69,7 +71,7 @@ func (t *eachTable) newRuns(common api.NewRun) (runs []api.NewRun, err error) {
 	size := 0
 	for i, row := range t.rows {
 		if runs[i], err = row.newRun(common); err != nil {
-			return nil, usageErrorf("--each: %v", err)
+			return nil, exit.Usagef("--each: %v", err)
 		}
 		if size += runs[i].InputSize(); size > api.MaxRunsInput {
 			return nil, tooMuchInput(len(runs), i)
@@ -102,9 +104,9 @@ func (row eachRow) newRun(run api.NewRun) (api.NewRun, error) {
 func startEach(ctx context.Context, a *app, c *client.Client, job string, run api.NewRun, f runFlags) error {
 	table, err := loadEach(f.each, a.In)
 	if err != nil {
-		return usageErrorf("--each %s: %v", f.each, err)
+		return exit.Usagef("--each %s: %v", f.each, err)
 	}
-	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	ctx, cancel := await.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	spec, err := specForRuns(ctx, c, job)
 	if err != nil {
@@ -115,7 +117,7 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	}
 	table.accepted = f.acceptRows
 	if err := table.parse(); err != nil {
-		return usageErrorf("--each %s: %v", f.each, err)
+		return exit.Usagef("--each %s: %v", f.each, err)
 	}
 	a.output.warn(table.warnings()...)
 	rows := table.rows
@@ -135,7 +137,7 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 		return locateRows(err, rows, len(ids))
 	}
 	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
-	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
+	return await.ExplainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
 }
 

@@ -11,6 +11,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -24,7 +27,7 @@ type runGroupWatch struct {
 	*output
 	client     *client.Client
 	job, group string
-	screen     *screen
+	screen     *layout.Screen
 	began      time.Time
 	printed    time.Time // when progress was last printed without a terminal
 	failures   []api.Run // those that were printed and have no rerun, to point to their logs
@@ -55,13 +58,13 @@ func (w *runGroupWatch) reportStarted(ctx context.Context, ids []string, wait bo
 // when it has ended. It returns an error unless all runs succeed.
 func (w *runGroupWatch) follow(ctx context.Context) error {
 	w.screen, w.began, w.printed = newScreen(w.output), w.now(), w.now()
-	defer w.screen.close()
-	defer watchMesos(ctx, w.client, w.job)()
+	defer w.screen.Close()
+	defer await.PollMesos(ctx, w.client, w.job)()
 	g, err := w.awaitEnd(ctx)
 	if err != nil {
 		return err
 	}
-	w.screen.close()
+	w.screen.Close()
 	return w.reportOutcome(g)
 }
 
@@ -101,7 +104,7 @@ func (w *runGroupWatch) handleEnded(r *api.Run) error {
 	}
 	if !w.isJSON() && r.State == "failed" {
 		w.failures = append(w.failures, *r)
-		w.screen.printLine(w.Out, fmt.Sprintf("%s  %s  %s%s",
+		w.screen.PrintLine(w.Out, fmt.Sprintf("%s  %s  %s%s",
 			w.optionalClock(r.EndedAt), w.runLabel(r), w.state(r.State), prefixed(": ", r.Reason)))
 	}
 	return w.writeErr()
@@ -135,7 +138,7 @@ func (w *runGroupWatch) printProgress(g *api.RunGroup) {
 	}
 	text += ", " + preciseDuration(w.now().Sub(w.began))
 	if w.screen != nil {
-		w.screen.draw([]string{text})
+		w.screen.Draw([]string{text})
 	} else if w.now().Sub(w.printed) >= progressInterval {
 		w.println(text)
 		w.printed = w.now()
@@ -166,5 +169,5 @@ func (w *runGroupWatch) reportOutcome(g *api.RunGroup) error {
 	if slices.ContainsFunc(w.failures, func(r api.Run) bool { return r.OutputsLost }) {
 		text += ", and with --lost-outputs also those that have only lost their outputs"
 	}
-	return failuref("%s", text)
+	return exit.Failf("%s", text)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestRunGroup_StartingManyRunsPrintsEachWarningOnce(t *testing.T) {
@@ -50,9 +51,9 @@ func TestRunGroup_RerunWaitsEvenIfItRepeatsNothing(t *testing.T) {
 		code   int
 		want   string
 	}{
-		{[]*api.RunGroup{running, failed}, codeFailed, "1 of 1 run of web/devel/hello did not succeed"},
+		{[]*api.RunGroup{running, failed}, exit.Failed, "1 of 1 run of web/devel/hello did not succeed"},
 		{[]*api.RunGroup{running, succeeded}, 0, "All 1 run of web/devel/hello in group b succeeded"},
-		{[]*api.RunGroup{expiredFailure}, codeFailed, "1 of 1 run of web/devel/hello did not succeed"},
+		{[]*api.RunGroup{expiredFailure}, exit.Failed, "1 of 1 run of web/devel/hello did not succeed"},
 		{[]*api.RunGroup{succeeded}, 0, "No run of web/devel/hello in group b has failed."},
 	} {
 		scheduler := newFakeAPI(t, map[string]any{
@@ -75,7 +76,7 @@ func TestRunGroup_RerunDuringTheWatchReplacesTheFailure(t *testing.T) {
 		want  string
 	}{
 		{"succeeded", api.RunCounts{Total: 2, Succeeded: 2}, 0, "All 2 runs of web/devel/hello in group b succeeded"},
-		{"failed", api.RunCounts{Total: 2, Succeeded: 1, Failed: 1}, codeFailed, "1 of 2 runs of web/devel/hello did"},
+		{"failed", api.RunCounts{Total: 2, Succeeded: 1, Failed: 1}, exit.Failed, "1 of 2 runs of web/devel/hello did"},
 	} {
 		code, printed := watchGroup(t,
 			&api.RunGroup{Runs: api.RunCounts{Total: 2, Running: 1, Failed: 1},
@@ -95,8 +96,9 @@ func TestRunGroup_RerunNamesWhatItLeavesOut(t *testing.T) {
 		code   int
 		want   string
 	}{
-		{api.GroupRerun{Expired: 3}, codeFailed, "3 runs of web/devel/hello in group b did not succeed, and cannot be"},
-		{api.GroupRerun{Runs: []string{"new"}, Expired: 2}, codeFailed, "Started 1 run"},
+		{api.GroupRerun{Expired: 3}, exit.Failed,
+			"3 runs of web/devel/hello in group b did not succeed, and cannot be"},
+		{api.GroupRerun{Runs: []string{"new"}, Expired: 2}, exit.Failed, "Started 1 run"},
 		{api.GroupRerun{OutputsLost: 3}, 0, "add --lost-outputs"},
 	} {
 		scheduler := newFakeAPI(t, map[string]any{

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // `perigee run` checks its limits while it reads, since input far beyond them would not fit into memory.
@@ -46,6 +47,6 @@ func checkInputOfCopies(run api.NewRun, count int) error {
 
 // tooMuchInput returns the error for runs of which only the first fit into api.MaxRunsInput.
 func tooMuchInput(runs, fit int) error {
-	return usageErrorf("the parameters and variables of %d runs exceed the limit of %d MiB together: "+
+	return exit.Usagef("the parameters and variables of %d runs exceed the limit of %d MiB together: "+
 		"start at most %d with one command", runs, api.MaxRunsInput>>20, fit)
 }

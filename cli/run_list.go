@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func runNoun(a *app) *cobra.Command {
@@ -26,7 +27,7 @@ func runShowCommand(a *app) *cobra.Command {
 				return err
 			}
 			if !t.isRun() {
-				return usageErrorf("%s is not a run: write JOB/RUN; `perigee run list JOB` lists them", args[0])
+				return exit.Usagef("%s is not a run: write JOB/RUN; `perigee run list JOB` lists them", args[0])
 			}
 			run, err := c.Run(cmd.Context(), t.job, t.rest)
 			if err != nil {
@@ -54,7 +55,7 @@ func runListCommand(a *app) *cobra.Command {
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if watch && f.Group == "" {
-				return usageErrorf("--watch follows a group of runs: name it with --group. " +
+				return exit.Usagef("--watch follows a group of runs: name it with --group. " +
 					"`perigee logs -f JOB/RUN` follows a single run")
 			}
 			if watch {

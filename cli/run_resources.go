@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // resourceFlags are the flags for the resources of a run.
@@ -26,7 +27,7 @@ func parseResourceFlags(c *cobra.Command) (*api.RunResources, error) {
 	for _, f := range resourceFlags {
 		if flag := c.Flags().Lookup(f.name); flag.Changed {
 			if err := own.Set(f.name, flag.Value.String()); err != nil {
-				return nil, usageErrorf("--%s: %v", f.name, err)
+				return nil, exit.Usagef("--%s: %v", f.name, err)
 			}
 		}
 	}

@@ -12,6 +12,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -28,16 +31,16 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if args[1] == "auto" {
 				if wait || cmd.Flags().Changed("for") {
-					return usageErrorf("--for and --wait need a number of instances")
+					return exit.Usagef("--for and --wait need a number of instances")
 				}
 				return a.resumeAutoscaling(cmd.Context(), c, args[0])
 			}
 			if strings.HasPrefix(args[1], "+") {
-				return usageErrorf("%q is not a number of instances: pass the new total, without a sign", args[1])
+				return exit.Usagef("%q is not a number of instances: pass the new total, without a sign", args[1])
 			}
 			n, err := strconv.Atoi(args[1])
 			if err != nil || n < 0 {
-				return usageErrorf("%q is not a number of instances", args[1])
+				return exit.Usagef("%q is not a number of instances", args[1])
 			}
 			if err := checkFor(cmd, duration); err != nil {
 				return err
@@ -72,12 +75,12 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 	addForFlag(c, &duration, "undo it after this time")
 	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and the others have stopped")
 	durationVar(c, &timeout, "timeout", 0, "stop waiting after this time")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before scaling a production job to 0")
+	confirm.AddFlag(c, &yes, "do not ask before scaling a production job to 0")
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		// A negative number looks like a flag.
 		if digit := regexp.MustCompile(`^unknown shorthand flag: '\d' in (-\d+)$`).
 			FindStringSubmatch(err.Error()); digit != nil {
-			return usageErrorf("%q is not a number of instances: it must be 0 or more", digit[1])
+			return exit.Usagef("%q is not a number of instances: it must be 0 or more", digit[1])
 		}
 		return explainFlagError(c, err)
 	})
@@ -92,7 +95,7 @@ func (a *app) awaitScale(
 		a.warn(w.Warnings...)
 		w.Warnings = nil
 	}
-	ctx, cancel := withOptionalTimeout(ctx, timeout)
+	ctx, cancel := await.WithTimeout(ctx, timeout)
 	defer cancel()
 	w.Outcome, err = awaitScaling(ctx, a.output, c, w.Job, w.Outcome, timeout)
 	switch {

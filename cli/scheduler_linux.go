@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -60,7 +62,7 @@ func runSchedulerCommand(a *app) *cobra.Command {
 		"create a new cluster if journal.url has none, even if the history or Mesos knows an earlier one")
 	c.Flags().BoolVar(&newFramework, "new-framework", false, "register as a new framework after Mesos has removed "+
 		"the old one; lists the abandoned tasks, and asks for confirmation")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "with --new-framework: do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "with --new-framework: do not ask for confirmation")
 	must(c.MarkFlagFilename("config", "yaml", "yml"))
 	return c
 }
@@ -68,7 +70,7 @@ func runSchedulerCommand(a *app) *cobra.Command {
 // explainRemoved adds advice if Mesos permanently rejects the framework.
 func explainRemoved(err error) error {
 	if fatal, ok := errors.AsType[*mesos.FatalError](err); ok {
-		return failuref("mesos rejects this framework: %s\nWhat to do: %s", fatal.Mesos, fatal.Advice)
+		return exit.Failf("mesos rejects this framework: %s\nWhat to do: %s", fatal.Mesos, fatal.Advice)
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -118,7 +119,7 @@ rollback: for an hour it exits with 0, and later it is refused.`,
 		ValidArgsFunction: completeSecrets(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if cmd.Flags().Changed("to") && r.To == 0 {
-				return usageErrorf("--to is 0, but versions begin at 1: `perigee secret show %s` lists them", args[0])
+				return exit.Usagef("--to is 0, but versions begin at 1: `perigee secret show %s` lists them", args[0])
 			}
 			written, err := c.RollBackSecret(cmd.Context(), args[0], r, client.WriteOptions{})
 			if err != nil {
@@ -178,7 +179,7 @@ func secretListCommand(a *app) *cobra.Command {
 		Use: "list [TEAM]", Short: "List secrets, without their values", Args: cobra.MaximumNArgs(1),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if team != "" && len(args) > 0 {
-				return usageErrorf("TEAM and --team exclude each other: leave one out")
+				return exit.Usagef("TEAM and --team exclude each other: leave one out")
 			}
 			all, err := c.Secrets(cmd.Context(), team+strings.Join(args, ""))
 			if err != nil {
@@ -198,7 +199,7 @@ func secretListCommand(a *app) *cobra.Command {
 					for _, name := range s.Repositories {
 						users = append(users, "repository "+name)
 					}
-					t.add(s.Name, strings.Join(v.Fields, ", "), fmt.Sprint(v.Version), a.ago(v.At), v.By,
+					t.Add(s.Name, strings.Join(v.Fields, ", "), fmt.Sprint(v.Version), a.ago(v.At), v.By,
 						strings.Join(users, ", "))
 				}
 				t.print()

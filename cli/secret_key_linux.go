@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 )
 
@@ -26,12 +27,12 @@ run ` + "`perigee secret reseal`" + `, whose help lists all steps.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := args[0]
 			if _, err := os.Stat(path); err == nil && !add {
-				return failuref("%s exists, and stored secrets may need it: --add puts a new key before those in it",
+				return exit.Failf("%s exists, and stored secrets may need it: --add puts a new key before those in it",
 					path)
 			}
 			id, err := secrets.AddKey(path)
 			if err != nil {
-				return failuref("%v", err)
+				return exit.Failf("%v", err)
 			}
 			return a.show(map[string]string{"key": id, "file": path}, func() {
 				a.printf("%s has the new key %s.\n%s", path, id, keyWarning)

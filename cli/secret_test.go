@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestSecretRollback_SaysWhatItHasStored(t *testing.T) {
@@ -18,7 +19,7 @@ func TestSecretRollback_SaysWhatItHasStored(t *testing.T) {
 	require.Equal(t, "Stored web/db (version 3), with the values of version 1.\nIt is deployed to web/prod/shop.\n", out)
 
 	code, _, errs = r.run("secret", "rollback", "web/db", "--to", "0")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "versions begin at 1")
 
 	r = newFakeAPI(t, map[string]any{route: api.WrittenSecret{Version: 3, Restores: 1}})

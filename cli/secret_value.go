@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // readSecrets reads the values of FIELD=VALUE arguments into a request.
@@ -23,9 +24,9 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 		_, asText := r.Fields[field]
 		switch {
 		case !ok:
-			return usageErrorf("name a field with its value: %s=- reads it from standard input", field)
+			return exit.Usagef("name a field with its value: %s=- reads it from standard input", field)
 		case asText || r.Binary[field] != "":
-			return usageErrorf("%s is there twice", field)
+			return exit.Usagef("%s is there twice", field)
 		}
 		value := []byte(text)
 		switch file, isFile := strings.CutPrefix(text, "@"); {
@@ -37,12 +38,12 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 				return fmt.Errorf("read %s: %w", field, err)
 			}
 			if strings.HasPrefix(string(typed), "-----BEGIN ") && !strings.Contains(string(typed), "-----END ") {
-				return usageErrorf("the prompt reads one line, and this key has several: write %s=@FILE", field)
+				return exit.Usagef("the prompt reads one line, and this key has several: write %s=@FILE", field)
 			}
 			value = typed
 		case text == "-":
 			if piped != "" {
-				return usageErrorf("standard input has one value, and both %s and %s ask for it: "+
+				return exit.Usagef("standard input has one value, and both %s and %s ask for it: "+
 					"read files with %s=@FILE", piped, field, field)
 			}
 			piped = field
@@ -54,7 +55,7 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 		case isFile:
 			f, err := os.Open(file)
 			if err != nil {
-				return usageErrorf("%s: %v", field, err)
+				return exit.Usagef("%s: %v", field, err)
 			}
 			value, err = a.readSecretValue(f, field)
 			f.Close()
@@ -71,7 +72,7 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 				field, field))
 		}
 		if len(value) == 0 {
-			return usageErrorf("%s has no value", field)
+			return exit.Usagef("%s has no value", field)
 		}
 		if utf8.Valid(value) {
 			r.Fields[field] = string(value)
@@ -89,7 +90,7 @@ func (a *app) readSecretValue(in io.Reader, field string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", field, err)
 	}
 	if len(value) > int(api.MaxSecretValue) {
-		return nil, usageErrorf("%s has more than the %s that are allowed", field, api.MaxSecretValue)
+		return nil, exit.Usagef("%s has more than the %s that are allowed", field, api.MaxSecretValue)
 	}
 	return value, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // addForFlag adds --for, the duration after which a change is reverted.
@@ -28,7 +29,7 @@ func untilSuffix(o *output, d time.Duration) string {
 // checkFor validates --for.
 func checkFor(cmd *cobra.Command, d time.Duration) error {
 	if cmd.Flags().Changed("for") && (d <= 0 || d > api.MaxTimed) {
-		return usageErrorf("--for %s: it must be more than 0 and at most %dd", api.Duration(d),
+		return exit.Usagef("--for %s: it must be more than 0 and at most %dd", api.Duration(d),
 			api.MaxTimed/(24*time.Hour))
 	}
 	return nil

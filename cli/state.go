@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
@@ -73,7 +74,7 @@ The file contains all secrets of the state. Only you can read it; keep it that w
 				dest = args[0]
 			}
 			if dest == standardStream && a.terminal {
-				return usageErrorf("a backup is not text: name a file, or redirect the output")
+				return exit.Usagef("a backup is not text: name a file, or redirect the output")
 			}
 			if j.url == "" {
 				return backUpLive(cmd.Context(), a, dest, minIndex)

@@ -8,6 +8,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func acceptCommand(a *app) *cobra.Command {
@@ -27,7 +29,7 @@ To keep the newer state, run ` + "`perigee state backup`" + ` and restore that i
 			}
 			older := s.OlderJournal
 			if older == nil {
-				return failuref("%s knows of no refused journal, so there is nothing to accept", s.Address)
+				return exit.Failf("%s knows of no refused journal, so there is nothing to accept", s.Address)
 			}
 			fmt.Fprintln(a.Err, plain.Line("Perigee has found that "+older.Describe()+"."))
 			if loss := acceptanceLoss(older); loss != "" {
@@ -48,7 +50,7 @@ To keep the newer state, run ` + "`perigee state backup`" + ` and restore that i
 			})
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }
 

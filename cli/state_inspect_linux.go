@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
@@ -32,7 +33,7 @@ secrets.`,
 		Example: "  perigee state inspect perigee.backup\n  perigee state inspect perigee.backup --records job/web/",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 == (j.url == "") {
-				return usageErrorf("name a FILE, or a journal with --journal")
+				return exit.Usagef("name a FILE, or a journal with --journal")
 			}
 			state, h, file, err := openState(a, cmd, j, args)
 			if err != nil {
@@ -40,7 +41,7 @@ secrets.`,
 			}
 			if verify {
 				if err := contents.Verify(state); err != nil {
-					return &exitError{code: codeInvalid, err: fmt.Errorf("no scheduler can load this state: %w", err)}
+					return &exit.Error{Code: exit.Invalid, Err: fmt.Errorf("no scheduler can load this state: %w", err)}
 				}
 			}
 			if cmd.Flags().Changed("records") {
@@ -48,7 +49,7 @@ secrets.`,
 			}
 			summary, err := contents.Summarize(h, state)
 			if err != nil {
-				return &exitError{code: codeInvalid, err: err}
+				return &exit.Error{Code: exit.Invalid, Err: err}
 			}
 			all := struct {
 				*contents.Summary
@@ -89,7 +90,7 @@ func openState(
 	return state, state.Header(cluster, "", time.Time{}), nil, nil
 }
 
-// readBackup reads a complete backup. An incomplete one is an error of kind codeInvalid.
+// readBackup reads a complete backup. An incomplete one is an error of kind exit.Invalid.
 func readBackup(a *app, path string) (*contents.State, backup.Header, *backupFile, error) {
 	in := io.NopCloser(a.In)
 	if path != standardStream {
@@ -104,7 +105,7 @@ func readBackup(a *app, path string) (*contents.State, backup.Header, *backupFil
 	state, h, t, err := contents.Read(counted)
 	if err != nil {
 		if isInvalidBackup(err) {
-			err = &exitError{code: codeInvalid, err: fmt.Errorf("%s: %w", path, err)}
+			err = &exit.Error{Code: exit.Invalid, Err: fmt.Errorf("%s: %w", path, err)}
 		}
 		return nil, h, nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -55,7 +57,7 @@ a partial state.`,
 	c.Flags().BoolVar(&f.offline, "offline", false,
 		"do not query Mesos, and do not show which tasks would be killed or started")
 	c.Flags().BoolVar(&f.dryRun, "plan", false, "only show what would happen")
-	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &f.yes, "do not ask for confirmation")
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "list all tasks, not only the first of each kind")
 	return c
 }
@@ -85,7 +87,7 @@ func restoreState(a *app, cmd *cobra.Command, c *config.Server, f restoreFlags, 
 	}
 	plan, err := restore.Run(cmd.Context(), o)
 	if _, ok := errors.AsType[*restore.RejectedError](err); ok {
-		return &exitError{code: codeConflict, err: err}
+		return &exit.Error{Code: exit.Conflict, Err: err}
 	}
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	filejournal "github.com/perigee-sched/perigee/scheduler/store/journal/file"
@@ -40,7 +41,7 @@ func TestStateRestore_Offline(t *testing.T) {
 	t.Parallel()
 	r, file, dir, args := setUpRestore(t)
 	code, _, errs := r.run(append(args, "--offline")...)
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Regexp(t, `Restore it\?\n.*there is no terminal to confirm on, so nothing was changed. Pass --yes`, errs)
 	require.Contains(t, errs, "2027-03-01 02:03:04 UTC of cluster north, incarnation abcd, entry 42")
 	require.Contains(t, errs, "warning: Mesos was not queried")
@@ -61,7 +62,7 @@ func TestStateRestore_Offline(t *testing.T) {
 
 	// An existing journal is only overwritten on request, after a backup.
 	code, _, errs = r.run(append(args, "--offline", "--yes")...)
-	require.Equal(t, codeConflict, code)
+	require.Equal(t, exit.Conflict, code)
 	require.Contains(t, errs, "pass --replace")
 	code, out, errs = r.run(append(args, "--offline", "--yes", "--replace", "-o", "json")...)
 	require.Zero(t, code, errs)
@@ -87,12 +88,12 @@ func TestStateRestore_Rejections(t *testing.T) {
 		code     int
 		wantText string
 	}{
-		{append(args, "--yes", "--mesos-master", testport.Closed(t)), codeConflict, "or pass --offline"},
-		{append(args, "--yes", "--offline", "--cluster", "south"), codeConflict,
+		{append(args, "--yes", "--mesos-master", testport.Closed(t)), exit.Conflict, "or pass --offline"},
+		{append(args, "--yes", "--offline", "--cluster", "south"), exit.Conflict,
 			`the backup is of cluster "north", but the configuration is for "south"`},
-		{[]string{"state", "restore"}, codeUsage, "FILE is missing"},
+		{[]string{"state", "restore"}, exit.Usage, "FILE is missing"},
 		{append(args[:2:2], append([]string{filepath.Join(dir, "absent")}, args[3:]...)...),
-			codeInvalid, "no such file"},
+			exit.Invalid, "no such file"},
 	} {
 		code, _, errs := r.run(stderr.args...)
 		require.Equal(t, stderr.code, code, errs)
@@ -105,16 +106,16 @@ func TestStateRestore_Rejections(t *testing.T) {
 		short := filepath.Join(t.TempDir(), "short")
 		require.NoError(t, os.WriteFile(short, content[:cut], 0o600))
 		code, _, errs := r.run(append(args[:2:2], append([]string{short, "--yes", "--offline"}, args[3:]...)...)...)
-		require.Equal(t, codeInvalid, code, errs)
+		require.Equal(t, exit.Invalid, code, errs)
 	}
 	j, err := filejournal.Open(dir, filejournal.Options{})
 	require.NoError(t, err)
 	defer j.Close()
 	code, _, errs := r.run(append(args, "--yes", "--offline", "--replace")...)
-	require.Equal(t, codeConflict, code)
+	require.Equal(t, exit.Conflict, code)
 	require.Contains(t, errs, "is in use by process")
 	code, _, errs = r.run(append(args, "--yes", "--offline", "--as-cluster", "south")...)
-	require.Equal(t, codeConflict, code, errs)
+	require.Equal(t, exit.Conflict, code, errs)
 }
 
 // TestStateRestore_FullDisk checks that a full disk leaves a journal that no scheduler starts with, and
@@ -133,14 +134,14 @@ func TestStateRestore_FullDisk(t *testing.T) {
 	big["zebra/2"] = make([]byte, 400<<10)
 	require.NoError(t, os.WriteFile(file, encodeBackup(t, big), 0o600))
 	code, _, errs := r.run(args...)
-	require.Equal(t, codeFailed, code)
+	require.Equal(t, exit.Failed, code)
 	require.Contains(t, errs, "no space left on device")
 	require.Contains(t, errs, "the restore is not finished, and no scheduler starts with this journal: repeat it")
 	_, err = filejournal.Open(dir, filejournal.Options{})
 	require.ErrorAs(t, err, new(*journal.UnfinishedError))
 	code, _, errs = r.run("state", "backup", "--journal", "file://"+dir, "--config", os.DevNull,
 		filepath.Join(t.TempDir(), "b"))
-	require.Equal(t, codeFailed, code)
+	require.Equal(t, exit.Failed, code)
 	require.Contains(t, errs, "did not finish")
 
 	require.NoError(t, os.WriteFile(file, encodeBackup(t, sampleState(t)), 0o600))

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/cli/exit"
 	records "github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
@@ -110,13 +111,13 @@ func TestStateBackup_Truncated(t *testing.T) {
 		r := newFakeAPI(t, map[string]any{"GET /v1/state/backup": stderr.sent})
 		path := filepath.Join(t.TempDir(), "b")
 		code, _, errs := r.run("state", "backup", path)
-		require.Equal(t, codeFailed, code)
+		require.Equal(t, exit.Failed, code)
 		require.Contains(t, errs, "backup from "+r.url+": "+stderr.wantText)
 		left, err := os.ReadDir(filepath.Dir(path))
 		require.NoError(t, err)
 		require.Empty(t, left)
 		code, _, _ = r.run("state", "backup", "-")
-		require.Equal(t, codeFailed, code)
+		require.Equal(t, exit.Failed, code)
 	}
 }
 
@@ -189,19 +190,19 @@ func TestStateInspect_InvalidInput(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "b")
 		require.NoError(t, os.WriteFile(path, stderr.content, 0o600))
 		code, out, errs := r.run("state", "inspect", path, "--verify")
-		require.Equal(t, codeInvalid, code, "%s%s", out, errs)
+		require.Equal(t, exit.Invalid, code, "%s%s", out, errs)
 		require.Contains(t, errs, stderr.wantText)
 	}
 	code, _, errs := r.run("state", "inspect", filepath.Join(t.TempDir(), "absent"))
-	require.Equal(t, codeInvalid, code)
+	require.Equal(t, exit.Invalid, code)
 	require.Contains(t, errs, "no such file")
 	for _, args := range [][]string{{}, {"b", "--journal", "file:///x"}} {
 		code, _, errs = r.run(append([]string{"state", "inspect"}, args...)...)
-		require.Equal(t, codeUsage, code)
+		require.Equal(t, exit.Usage, code)
 		require.Contains(t, errs, "name a FILE, or a journal with --journal")
 	}
 	code, _, errs = r.run("state", "inspect", "--journal", "ftp://x")
-	require.Equal(t, codeInvalid, code)
+	require.Equal(t, exit.Invalid, code)
 	require.Contains(t, errs, "journal.url")
 }
 
@@ -220,7 +221,7 @@ func TestState_OfAJournal(t *testing.T) {
 	require.NoError(t, j.Append(t.Context(), []*records.Entry{entry}))
 	r := newFakeAPI(t, nil)
 	code, _, errs := r.run("state", "backup", "--journal", "file://"+dir, "-", "--config", os.DevNull)
-	require.Equal(t, codeFailed, code)
+	require.Equal(t, exit.Failed, code)
 	require.Contains(t, errs, fmt.Sprintf("in use by process %d", os.Getpid()))
 	require.Contains(t, errs, "While its scheduler is running, query the scheduler instead: omit --journal")
 	require.NoError(t, j.Close())

@@ -16,6 +16,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -36,7 +38,7 @@ shows all problems, and all tasks of a job. Output to a pipe or a file is never 
 			cluster = cluster || by != ""
 			switch {
 			case cluster && len(args) > 0:
-				return usageErrorf("--cluster and --by are not for one job")
+				return exit.Usagef("--cluster and --by are not for one job")
 			case cluster:
 				return showClusterStatus(cmd.Context(), a.output, c, by)
 			case len(args) == 0:
@@ -130,17 +132,17 @@ func taskSortKey(t *api.Task) string {
 }
 
 func printStatus(o *output, s *jobStatus) {
-	layOut := func(maxRows int) page {
+	layOut := func(maxRows int) layout.Page {
 		return o.layOut(func(o *output) { s.print(o, maxRows, explainedErrors(s.Job)) })
 	}
 	_, maxRows := o.size()
 	if o.showsAll() {
 		maxRows = math.MaxInt
 	}
-	for !o.showsAll() && maxRows > 1 && !layOut(maxRows).fits() {
+	for !o.showsAll() && maxRows > 1 && !layOut(maxRows).Fits() {
 		maxRows--
 	}
-	o.printLines(layOut(maxRows).lines)
+	o.printLines(layOut(maxRows).Lines)
 }
 
 // explainedErrors returns the errors that the problems of a job stand for.
@@ -252,9 +254,9 @@ func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
 // printLiveTasks lists at most maxRows tasks. If there are more, those with trouble come first.
 func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown *shownErrors) {
 	unconfirmed := unconfirmedNotes(j)
-	header := []string{"RUN", "TASK", "STATE", "ADDRESS", "SINCE", noteColumn}
+	header := []string{"RUN", "TASK", "STATE", "ADDRESS", "SINCE", layout.NoteColumn}
 	if j.Kind == api.KindService {
-		header = []string{"INSTANCE", "TASK", "STATE", "READY", "RESTARTS", "ADDRESS", "SINCE", noteColumn}
+		header = []string{"INSTANCE", "TASK", "STATE", "READY", "RESTARTS", "ADDRESS", "SINCE", layout.NoteColumn}
 	}
 	omitted := max(len(tasks)-maxRows, 0)
 	if omitted > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -29,7 +30,7 @@ func showClusterStatus(ctx context.Context, o *output, c *client.Client, by stri
 func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 	// The tables are what --cluster asks for, and may be long. So the problems come last, where they stay in sight.
 	problems, shown := newProblemList(s), new(shownErrors)
-	layOutProblems := func() page { return o.layOut(problems.print) }
+	layOutProblems := func() layout.Page { return o.layOut(problems.print) }
 	problems.fit(o, layOutProblems)
 	for _, i := range slices.Concat(problems.causes[:problems.shown]...) {
 		shown.add(i.Cause.Message)
@@ -38,7 +39,7 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 		printClusterTotals(o, s)
 		printClusterTables(o, s, drains, shown)
 	})
-	o.printLines(layOutProblems().lines)
+	o.printLines(layOutProblems().Lines)
 }
 
 func printClusterTotals(o *output, s *api.Summary) {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // TestStatus_Cluster checks the overview of resources, usage and reasons for pending tasks, without a
@@ -37,6 +38,6 @@ func TestStatus_Cluster(t *testing.T) {
 	require.Contains(t, out, "2 tasks of web/prod/huge and 1 other job are pending: fits on none of 2 agents\n")
 
 	code, _, errs = r.run("status", "--cluster", "web/prod/shop")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "not for one job")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -77,7 +78,7 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 func printOverview(o *output, status *overview, summary *api.Summary) {
 	jobs := withoutTaskJobs(status.Jobs)
 	problems := newProblemList(summary)
-	layOut := func(printJobs func(*output)) page {
+	layOut := func(printJobs func(*output)) layout.Page {
 		return o.layOut(func(o *output) {
 			printClusterCondition(o, status)
 			problems.print(o)
@@ -86,14 +87,14 @@ func printOverview(o *output, status *overview, summary *api.Summary) {
 		})
 	}
 	printCounts := func(o *output) { printJobCounts(o, jobs) }
-	problems.fit(o, func() page { return layOut(printCounts) })
+	problems.fit(o, func() layout.Page { return layOut(printCounts) })
 	if _, height := o.size(); len(jobs) > 0 && (len(jobs) < height || !o.terminal) {
-		if p := layOut(func(o *output) { printJobsBelowProblems(o, jobs, problems) }); p.fits() {
-			o.printLines(p.lines)
+		if p := layOut(func(o *output) { printJobsBelowProblems(o, jobs, problems) }); p.Fits() {
+			o.printLines(p.Lines)
 			return
 		}
 	}
-	o.printLines(layOut(printCounts).lines)
+	o.printLines(layOut(printCounts).Lines)
 }
 
 // printJobCounts stands for a list of jobs that would scroll the problems away.
@@ -113,12 +114,12 @@ func printJobCounts(o *output, jobs []api.Job) {
 func printJobsBelowProblems(o *output, jobs []api.Job, problems *problemList) {
 	t := jobTable(o, jobs)
 	for i, j := range jobs {
-		if row := t.rows[i+1]; !j.Paused && problems.has(j.Job) {
+		if row := t.Rows[i+1]; !j.Paused && problems.has(j.Job) {
 			row[len(row)-1] = "-"
 		}
 	}
 	if !o.wide {
-		t.dropToFit("DEPLOY", "BUILD", "KIND")
+		t.DropToFit("DEPLOY", "BUILD", "KIND")
 	}
 	t.print()
 }

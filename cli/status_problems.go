@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -41,17 +42,17 @@ func newProblemList(s *api.Summary) *problemList {
 }
 
 // fit shortens the list until its page fits the terminal. A further cause is worth more than the details of one.
-func (l *problemList) fit(o *output, layOut func() page) {
+func (l *problemList) fit(o *output, layOut func() layout.Page) {
 	if o.showsAll() {
 		return
 	}
 	_, height := o.size()
 	l.shown = min(l.shown, height)
 	l.detailed = l.shown
-	for l.detailed > 0 && !layOut().fits() {
+	for l.detailed > 0 && !layOut().Fits() {
 		l.detailed--
 	}
-	for l.shown > 1 && !layOut().fits() {
+	for l.shown > 1 && !layOut().Fits() {
 		l.shown--
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/layout"
 )
 
 // onTerminal runs a command on a terminal of 80x24, and returns its output with and without colors.
@@ -26,7 +28,7 @@ func onTerminal(t *testing.T, r *fakeAPI, args ...string) (code int, text, color
 func requireFitsWidth(t *testing.T, text string) {
 	t.Helper()
 	for line := range strings.SplitSeq(text, "\n") {
-		require.LessOrEqual(t, displayWidth(line), 80, text)
+		require.LessOrEqual(t, layout.Width(line), 80, text)
 	}
 	require.NotContains(t, text, "…")
 }
@@ -128,7 +130,7 @@ func TestStatus_GivesAPipeTheSameWordsInFull(t *testing.T) {
 	_, piped, _ := clusterWithProblems(t, 1, "It crashes.").run("job", "list")
 	require.Contains(t, piped, "down")
 	// The narrow terminal has the note below its row, without a heading.
-	require.Equal(t, strings.Fields(shown), strings.Fields(strings.Replace(piped, noteColumn, "", 1)))
+	require.Equal(t, strings.Fields(shown), strings.Fields(strings.Replace(piped, layout.NoteColumn, "", 1)))
 
 	long := strings.Repeat("very ", 40) + "long."
 	_, out, _ := clusterWithProblems(t, 39, long).run("status")
@@ -182,14 +184,14 @@ func TestDeploy_EndsWithTheCauseOfItsFailure(t *testing.T) {
 	args := []string{"deploy", "show", d.Job, fmt.Sprint(d.Number), "--watch"}
 
 	code, text, _ := onTerminal(t, r, args...)
-	require.Equal(t, codeRolledBack, code, text)
+	require.Equal(t, exit.RolledBack, code, text)
 	require.Contains(t, text, `error: The command exits with status 1: no such table: prices.
   No instance is ready. Read the output of the task.
   $ perigee logs `+d.Job+"\n")
 	require.Equal(t, 1, strings.Count(text, "prices"), text)
 
 	code, _, errs := r.run(args...)
-	require.Equal(t, codeRolledBack, code)
+	require.Equal(t, exit.RolledBack, code)
 	require.Equal(t, strings.TrimSpace(text[strings.Index(text, "error:"):]), strings.TrimSpace(errs))
 }
 

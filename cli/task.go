@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func taskNoun(a *app) *cobra.Command {
@@ -37,7 +38,7 @@ func taskShowCommand(a *app) *cobra.Command {
 					return err
 				}
 				if id = run.Task; id == "" {
-					return notFoundf("run %s of %s has no task: it %s", run.ID, t.job, runStatePhrase(run.State))
+					return exit.NotFoundf("run %s of %s has no task: it %s", run.ID, t.job, runStatePhrase(run.State))
 				}
 			case id == "":
 				return wholeJobError(cmd.Context(), c, t.job,
@@ -104,7 +105,7 @@ func printTask(o *output, t *api.Task, used []api.ProcessUsage) {
 		if m.Reason != "" {
 			reason = "(" + m.Reason + ")"
 		}
-		history.add(o.clock(m.At), after, o.state(m.State), joinNonEmpty(" ", m.Message, reason))
+		history.Add(o.clock(m.At), after, o.state(m.State), joinNonEmpty(" ", m.Message, reason))
 	}
 	history.print()
 	printStartup(o, t)

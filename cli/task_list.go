@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func taskListCommand(a *app) *cobra.Command {
@@ -26,7 +27,7 @@ live state; ` + "`perigee history task list`" + ` lists the others.`,
 					return err
 				}
 				if f.Team != "" || f.Stage != "" {
-					return usageErrorf("%s has one team and stage: leave out --team and --stage", args[0])
+					return exit.Usagef("%s has one team and stage: leave out --team and --stage", args[0])
 				}
 				f.Job = args[0]
 			}

@@ -17,7 +17,7 @@ func printProcesses(o *output, t *api.Task, used []api.ProcessUsage) {
 				cpus, memory = formatCores(u.CPUs), formatSize(u.Memory)
 			}
 		}
-		table.add(name, o.state(state), restarts, cpus, memory, end)
+		table.Add(name, o.state(state), restarts, cpus, memory, end)
 	}
 	if t.State == "running" {
 		add(api.MainProcess, t.State, "", "")

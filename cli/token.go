@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func tokenCommand(a *app) *cobra.Command {
@@ -66,7 +67,7 @@ func readInitCode(a *app, code string) (string, error) {
 	}
 	if code = strings.TrimSpace(code); code == "" {
 		return "",
-			usageErrorf("the init code is missing: find it in the leading scheduler's log, and pass it as --code")
+			exit.Usagef("the init code is missing: find it in the leading scheduler's log, and pass it as --code")
 	}
 	return code, nil
 }
@@ -74,7 +75,7 @@ func readInitCode(a *app, code string) (string, error) {
 // deliverToken prints or saves a new token.
 func deliverToken(ctx context.Context, a *app, created *api.WrittenToken, save bool) error {
 	if created.Text == "" {
-		return failuref("token %s was created, but the response with its text was lost: revoke it and create another",
+		return exit.Failf("token %s was created, but the response with its text was lost: revoke it and create another",
 			created.ID)
 	}
 	for _, warning := range created.Warnings {
@@ -152,7 +153,7 @@ func parseLifetime(text string, r *api.TokenRequest) error {
 	}
 	var d api.Duration
 	if err := d.UnmarshalText([]byte(text)); err != nil || d <= 0 {
-		return usageErrorf("--expires %s: write it as 12h, 90d or never", text)
+		return exit.Usagef("--expires %s: write it as 12h, 90d or never", text)
 	}
 	r.ExpiresIn = &d
 	return nil

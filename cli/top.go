@@ -91,14 +91,14 @@ func watchUsage(ctx context.Context, o *output, c *client.Client, f client.Usage
 		var rejected *api.Problem
 		switch {
 		case ctx.Err() != nil:
-			s.keepFrame()
+			s.KeepFrame()
 			return nil
 		case errors.As(err, &rejected) && rejected.Status < 500:
 			return err
 		case err != nil: // the leader may be changing
-			s.draw([]string{o.paint(red, err.Error())})
+			s.Draw([]string{o.paint(red, err.Error())})
 		default:
-			s.draw(usageLines(o, u, f.By == "job"))
+			s.Draw(usageLines(o, u, f.By == "job"))
 		}
 		retry.Sleep(ctx, topInterval)
 	}
@@ -133,7 +133,7 @@ func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
 		header = []string{"JOB", "TASKS"}
 	}
 	t := o.table(append(header, "CPUS", "OF", "PEAK", "MEMORY", "OF", "PEAK", "DISK", "OF", "MEASURED")...)
-	t.width = 0 // the screen clips lines
+	t.CutWidth = 0 // the screen clips lines
 	for _, i := range u.Items {
 		row := []string{i.Job, fmt.Sprint(i.Tasks)}
 		if !jobs {
@@ -146,13 +146,13 @@ func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
 		if i.Now.Disk != nil {
 			disk = formatSize(*i.Now.Disk)
 		}
-		t.add(append(row, paintUsage(o, formatCores(i.Now.CPUs), i.Now.CPUs, i.Asked.CPUs), formatNumber(i.Asked.CPUs),
+		t.Add(append(row, paintUsage(o, formatCores(i.Now.CPUs), i.Now.CPUs, i.Asked.CPUs), formatNumber(i.Asked.CPUs),
 			formatCores(i.Peak.CPUs),
 			paintUsage(o, formatSize(i.Now.Memory), float64(i.Now.Memory), float64(i.Asked.Memory)),
 			formatSize(i.Asked.Memory), formatSize(i.Peak.Memory),
 			disk, formatSize(i.Asked.Disk), age)...)
 	}
-	lines := append([]string{summary, ""}, t.lines()...)
+	lines := append([]string{summary, ""}, t.Lines()...)
 	if u.More {
 		lines = append(lines, fmt.Sprintf("There are more: these are the first %d.", len(u.Items)))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/usagereport"
 )
 
@@ -35,7 +36,7 @@ For what tasks use now, and for advice on their resources, see perigee top.`,
 				return err
 			}
 			if asCSV && a.isJSON() {
-				return usageErrorf("--csv and --output exclude each other: leave one out")
+				return exit.Usagef("--csv and --output exclude each other: leave one out")
 			}
 			f.From, f.To = explicitTime(from, period.From), explicitTime(to, period.To)
 			if len(args) == 1 {
@@ -93,7 +94,7 @@ func checkUsageFilter(ctx context.Context, c *client.Client, team, job string, f
 		}
 		totals, err := c.UsageTotals(ctx, client.TotalsFilter{Team: team, By: "team", From: always})
 		if err == nil && len(totals.Items) == 0 {
-			return notFoundf("team %s does not exist, or you may not view it", team)
+			return exit.NotFoundf("team %s does not exist, or you may not view it", team)
 		}
 		return err
 	}

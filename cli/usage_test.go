@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestUsage_OfAnUnknownTeamOrJobIsAnError(t *testing.T) {
@@ -21,7 +22,7 @@ func TestUsage_OfAnUnknownTeamOrJobIsAnError(t *testing.T) {
 		code, _, errs = r.run(append(command, "--team", "web")...)
 		require.Zero(t, code, errs)
 		code, _, _ = r.run(append(command, "web/prod/nope")...)
-		require.Equal(t, codeNotFound, code)
+		require.Equal(t, exit.NotFound, code)
 		code, _, errs = r.run(append(command, "web/prod/*")...)
 		require.Zero(t, code, errs)
 	}
@@ -31,7 +32,9 @@ func TestWasted_OfAnUnknownTeamOrJobFails(t *testing.T) {
 	t.Parallel()
 	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{},
 		"GET /v1/usage/waste": api.WasteReport{}, "GET /v1/quotas/web": api.Quota{Team: "web"}})
-	for filter, want := range map[string]int{"--team=wbe": codeNotFound, "web/prod/nope": codeNotFound, "--team=web": 0} {
+	for filter, want := range map[string]int{
+		"--team=wbe": exit.NotFound, "web/prod/nope": exit.NotFound, "--team=web": 0,
+	} {
 		code, out, errs := r.run("top", "--wasted", "-o", "json", filter)
 		require.Equal(t, want, code, "%s: %s", filter, errs)
 		require.Equal(t, want == 0, strings.Contains(out, `"items"`), filter)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -43,7 +45,7 @@ func printStageUsers(o *output, all []api.StageUsers) {
 		if s.Own != nil {
 			name, id = s.Own.Name, strconv.FormatUint(uint64(s.Own.ID), 10)
 		}
-		t.add(s.Stage, name, id, strings.Join(s.Others, ", "), strings.Join(s.Shared, ", "))
+		t.Add(s.Stage, name, id, strings.Join(s.Others, ", "), strings.Join(s.Shared, ", "))
 	}
 	t.print()
 }
@@ -61,7 +63,7 @@ Active runs finish with their earlier user. A switch cannot be undone.`,
 		Example: "  perigee user switch shop/devel\n  perigee user switch shop search\n  perigee user switch --all",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if all == (len(args) > 0) {
-				return usageErrorf("name teams or stages, such as shop/devel, or pass --all")
+				return exit.Usagef("name teams or stages, such as shop/devel, or pass --all")
 			}
 			known, err := c.UnixUsers(cmd.Context())
 			if err != nil {
@@ -88,7 +90,7 @@ Active runs finish with their earlier user. A switch cannot be undone.`,
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "switch every stage that has no user of its own")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }
 
@@ -99,7 +101,7 @@ func stagesToSwitch(known []api.StageUsers, names []string) (stages []string, er
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(known, func(s api.StageUsers) bool { return selects(name, s) }) {
-			return nil, usageErrorf("%q is no team or team/stage with jobs: `perigee user list` shows them", name)
+			return nil, exit.Usagef("%q is no team or team/stage with jobs: `perigee user list` shows them", name)
 		}
 	}
 	for _, s := range known {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -22,7 +23,7 @@ chooses one. A directory stands for all job files in it and below.`,
 		ValidArgsFunction: completeFiles,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if allStages && f.stage != "" {
-				return usageErrorf("--stage chooses one stage, --all-stages takes all: leave out one of them")
+				return exit.Usagef("--stage chooses one stage, --all-stages takes all: leave out one of them")
 			}
 			o := f.options(a.In)
 			o.AllStages = o.Stage == ""
@@ -150,5 +151,5 @@ func printValidity(o *output, m *config.Manifest, err error) error {
 	if printErr := o.printJSON(v); printErr != nil || err == nil {
 		return printErr
 	}
-	return &exitError{code: codeInvalid, err: err, quiet: true}
+	return &exit.Error{Code: exit.Invalid, Err: err, Quiet: true}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -72,7 +74,7 @@ func (a *app) withVolume(
 ) func(*cobra.Command, []string) error {
 	return a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if args[0] == "" || strings.Contains(args[0], "/") {
-			return usageErrorf("%q is not the ID of a volume: `perigee volume list` shows them", args[0])
+			return exit.Usagef("%q is not the ID of a volume: `perigee volume list` shows them", args[0])
 		}
 		v, err := c.Volume(cmd.Context(), args[0])
 		if err != nil {
@@ -207,7 +209,7 @@ func (a *app) confirmVolume(
 	hasSameOwner := v.Abandoned == shown.Abandoned && v.Orphaned == shown.Orphaned
 	cameIntoUse := v.Task != "" && shown.Task == ""
 	if v.State != shown.State || !hasSameOwner || cameIntoUse {
-		return changedMeanwhile("volume " + v.ID)
+		return confirm.ChangedMeanwhile("volume " + v.ID)
 	}
 	return nil
 }
@@ -242,7 +244,7 @@ func reattachVolumeCommand(a *app) *cobra.Command {
 			return a.printResult(changed, changed.Changed, nil, done, "Volume "+v.ID+" is not abandoned.")
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	c.Flags().StringVar(&host, "host", "", "use the data on this machine, if several have the volume")
 	return c
 }
@@ -268,7 +270,7 @@ func acceptVolumeCommand(a *app) *cobra.Command {
 				"No task has found an unknown deploy on volume "+v.ID+".")
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }
 
@@ -302,7 +304,7 @@ func abandonVolumeCommand(a *app) *cobra.Command {
 				"until `perigee volume remove %[1]s`.", v.ID), "Volume "+v.ID+" was given up already.")
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }
 
@@ -336,7 +338,7 @@ func removeVolumeCommand(a *app) *cobra.Command {
 				"Volume "+v.ID+" is already being removed.")
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	c.Flags().BoolVar(&forget, "forget", false, "only drop it from the list, since its machine is gone for good")
 	c.Flags().BoolVar(&force, "force", false, "erase its disk without verifying that it has the volume's data")
 	return c

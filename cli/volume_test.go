@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func TestVolumeRemove_SaysHowToCheckAMountDisk(t *testing.T) {
@@ -20,7 +21,7 @@ func TestVolumeRemove_SaysHowToCheckAMountDisk(t *testing.T) {
 		"DELETE /v1/volumes/v1": api.Changed{Changed: true},
 	})
 	code, _, errs := r.run("volume", "remove", "v1", "--force")
-	require.Equal(t, codeUsage, code)
+	require.Equal(t, exit.Usage, code)
 	require.Contains(t, errs, "at /mnt/a on a1: check that /mnt/a/perigee-volume has the ID v1.")
 	require.Empty(t, r.lastWrite())
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 func webhookCommand(a *app) *cobra.Command {
@@ -68,7 +70,8 @@ func showSecret(o *output, w *api.WrittenWebhook, before, after string) error {
 	}
 	o.print(before)
 	if w.Secret == "" {
-		return failuref("the response with the secret was lost: `perigee webhook rotate %s --keep 0s` creates another",
+		return exit.Failf(
+			"the response with the secret was lost: `perigee webhook rotate %s --keep 0s` creates another",
 			w.ID)
 	}
 	o.printf("Secret:  %s\nThe consumer needs it to verify deliveries. Store it now: it is not shown again.\n%s\n",
@@ -202,7 +205,7 @@ func webhookRemoveCommand(a *app) *cobra.Command {
 			return printWebhookResult(a.output, w, fmt.Sprintf("Webhook %s is removed.", args[0]), "")
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation")
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -26,7 +27,7 @@ func deadLetterRemoveCommand(a *app) *cobra.Command {
 			return dropDeadLetters(cmd.Context(), a, c, args[0], args[1:], yes)
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation before deleting all")
+	confirm.AddFlag(c, &yes, "do not ask for confirmation before deleting all")
 	return c
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -122,7 +123,7 @@ waiting events are retried immediately.`,
 				if err := a.show(t, nil); err != nil {
 					return err
 				}
-				return &exitError{code: codeFailed, err: text, quiet: a.isJSON()}
+				return &exit.Error{Code: exit.Failed, Err: text, Quiet: a.isJSON()}
 			}
 			return a.show(t, func() {
 				a.printf("The consumer accepted %s: it responded with %d in %s.\n", t.Event, t.Status, took)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -62,7 +63,7 @@ func workflowRemoveCommand(a *app) *cobra.Command {
 			return err
 		}
 		if job.Kind != api.KindWorkflow {
-			return usageErrorf("%[1]s is not a workflow: `perigee job remove %[1]s` removes it", args[0])
+			return exit.Usagef("%[1]s is not a workflow: `perigee job remove %[1]s` removes it", args[0])
 		}
 		return remove(cmd, args)
 	})

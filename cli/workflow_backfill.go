@@ -10,6 +10,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -59,12 +61,12 @@ The runs start as others end, --limit at a time.`,
 
 // backfill starts or plans a backfill, prints it, and waits for its runs if the flags say so.
 func backfill(ctx context.Context, o *output, c *client.Client, job string, b api.Backfill, f repeatFlags) (err error) {
-	var w *eventWatch
+	var w *await.Watch
 	if f.wait {
-		if w, err = openWatch(ctx, c, client.EventFilter{Job: job}); err != nil {
+		if w, err = await.Open(ctx, c, client.EventFilter{Job: job}); err != nil {
 			return err
 		}
-		defer w.close()
+		defer w.Close()
 	}
 	b.Plan = f.plan
 	resp, err := c.Backfill(ctx, job, b, client.WriteOptions{})
@@ -76,7 +78,7 @@ func backfill(ctx context.Context, o *output, c *client.Client, job string, b ap
 	} else if err := printBackfill(o, job, b, resp); err != nil || !f.wait {
 		return err
 	}
-	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	ctx, cancel := await.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	return awaitRuns(ctx, o, w, job, resp.Runs, runFlags{timeout: f.timeout})
 }
@@ -108,7 +110,7 @@ func printBackfill(o *output, job string, b api.Backfill, resp *api.Backfilled) 
 		o.warn(otherZoneWarnings(b.From.Location(), resp.Intervals)...)
 	})
 	if err == nil && n+resp.Complete+resp.Unfinished == 0 {
-		return failuref("nothing to run: no elapsed interval of %s starts at or after %s and before %s", job,
+		return exit.Failf("nothing to run: no elapsed interval of %s starts at or after %s and before %s", job,
 			b.From.Format(time.RFC3339), b.To.Format(time.RFC3339))
 	}
 	return err
@@ -187,7 +189,7 @@ func scheduleZone(ctx context.Context, c *client.Client, job string) (*time.Loca
 		return nil, err
 	}
 	if j.Spec == nil || j.Spec.Schedule == nil {
-		return nil, failuref("%s has no schedule, so its new runs cover no intervals: deploy it with one first", job)
+		return nil, exit.Failf("%s has no schedule, so its new runs cover no intervals: deploy it with one first", job)
 	}
 	return time.LoadLocation(j.Spec.Schedule.Zone)
 }

@@ -74,13 +74,13 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 			append(overall, o.state(runs[i].State))
 	}
 	t := o.table(header...)
-	t.add(overall...)
+	t.Add(overall...)
 	for _, name := range names {
 		row := []string{name}
 		for i := range runs {
 			row = append(row, o.state(states[name][runs[i].ID]))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
 	t.print()
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -106,10 +108,10 @@ func (f *workflowRerunFlags) start(arg string, now time.Time) (timeFlag, error) 
 	case err != nil:
 		return timeFlag{}, err
 	case t.rest != "" && f.from+f.since+f.to != "":
-		return timeFlag{}, usageErrorf(
+		return timeFlag{}, exit.Usagef(
 			"--from, --since and --to choose a range of runs: name the workflow without a run; --task names a task")
 	case f.since != "" && f.from != "":
-		return timeFlag{}, usageErrorf("--since and --from exclude each other: leave one out; --task names a task")
+		return timeFlag{}, exit.Usagef("--since and --from exclude each other: leave one out; --task names a task")
 	case f.since != "":
 		ago, err := parseAgo(f.since)
 		return timeFlag{"--since", now.Add(-ago).Format(time.RFC3339)}, err
@@ -122,12 +124,12 @@ func (f *workflowRerunFlags) start(arg string, now time.Time) (timeFlag, error) 
 
 // rerunWorkflow starts or plans the reruns, prints them, and waits for them if the flags say so.
 func rerunWorkflow(ctx context.Context, o *output, c *client.Client, job string, f workflowRerunFlags) (err error) {
-	var w *eventWatch
+	var w *await.Watch
 	if f.wait {
-		if w, err = openWatch(ctx, c, client.EventFilter{Job: job}); err != nil {
+		if w, err = await.Open(ctx, c, client.EventFilter{Job: job}); err != nil {
 			return err
 		}
-		defer w.close()
+		defer w.Close()
 	}
 	reruns, err := requestReruns(ctx, c, job, f.request)
 	if err != nil {
@@ -151,7 +153,7 @@ func rerunWorkflow(ctx context.Context, o *output, c *client.Client, job string,
 	if !o.isJSON() {
 		printList(o, reruns, "", header, rerunRow)
 	}
-	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	ctx, cancel := await.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	return awaitRuns(ctx, o, w, job, started, runFlags{timeout: f.timeout})
 }
@@ -192,7 +194,7 @@ func parseRerunArgs(
 		case err != nil:
 			return "", nil, err
 		case t.job == "", job != "" && t.job != job, !ranged && !t.isRun(), ranged && (t.rest != "" || job != ""):
-			return "", nil, usageErrorf("name runs of one workflow, `perigee workflow rerun JOB/RUN`, or a range, " +
+			return "", nil, exit.Usagef("name runs of one workflow, `perigee workflow rerun JOB/RUN`, or a range, " +
 				"`perigee workflow rerun JOB --from 2026-01-01`")
 		}
 		job = t.job

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/exit"
 )
 
 // isWorkflow reports whether a job exists and is a workflow.
@@ -33,12 +34,13 @@ func resolveRun(ctx context.Context, c *client.Client, arg string) (target, erro
 		lost, _ := lostDates(ctx, c, t.job) // they only explain the error
 		for _, gap := range lost {
 			if slices.Contains(gap.Lost.Dates, t.rest) {
-				return t, notFoundf("%s", gap.Lost.Warning)
+				return t, exit.NotFoundf("%s", gap.Lost.Warning)
 			}
 		}
-		return t, notFoundf("%s has no run with the date %s: `perigee run list %[1]s` lists its runs", t.job, t.rest)
+		return t, exit.NotFoundf(
+			"%s has no run with the date %s: `perigee run list %[1]s` lists its runs", t.job, t.rest)
 	case len(runs) > 1:
-		return t, usageErrorf("%s has %d intervals with the date %s: name a run by its ID, "+
+		return t, exit.Usagef("%s has %d intervals with the date %s: name a run by its ID, "+
 			"which `perigee run list %[1]s` lists", t.job, len(runs), t.rest)
 	}
 	t.rest = runs[0].ID
@@ -49,7 +51,7 @@ func resolveRun(ctx context.Context, c *client.Client, arg string) (target, erro
 func runTarget(ctx context.Context, c *client.Client, arg string) (target, error) {
 	t, err := resolveRun(ctx, c, arg)
 	if err == nil && !t.isRun() {
-		err = usageErrorf("%q is not a run: write it as JOB/RUN", arg)
+		err = exit.Usagef("%q is not a run: write it as JOB/RUN", arg)
 	}
 	return t, err
 }
@@ -61,7 +63,7 @@ func resolveWorkflowRun(ctx context.Context, c *client.Client, arg string) (*api
 	case err != nil:
 		return nil, err
 	case t.job == "" || t.rest != "" && !t.isRun():
-		return nil, usageErrorf("%q is not a workflow or one of its runs: write it as JOB or JOB/RUN", arg)
+		return nil, exit.Usagef("%q is not a workflow or one of its runs: write it as JOB or JOB/RUN", arg)
 	case t.isRun():
 		return c.WorkflowRun(ctx, t.job, t.rest)
 	}
@@ -70,7 +72,7 @@ func resolveWorkflowRun(ctx context.Context, c *client.Client, arg string) (*api
 		return nil, err
 	}
 	if len(page.Items) == 0 {
-		return nil, notFoundf("%[1]s has no runs yet. `perigee run %[1]s` starts one", t.job)
+		return nil, exit.NotFoundf("%[1]s has no runs yet. `perigee run %[1]s` starts one", t.job)
 	}
 	return c.WorkflowRun(ctx, t.job, page.Items[0].ID) // list items lack task values and pending reasons
 }

@@ -1,4 +1,4 @@
-package cli
+package await
 
 import (
 	"net/http"
@@ -20,7 +20,7 @@ func TestOutlastFailover_GivesUp(t *testing.T) {
 			http.StatusBadGateway: 2 * time.Minute, http.StatusConflict: 0,
 		} {
 			start := time.Now()
-			require.Error(t, outlastFailover(t.Context(), c, func() error { return &api.Problem{Status: status} }))
+			require.Error(t, OutlastFailover(t.Context(), c, func() error { return &api.Problem{Status: status} }))
 			require.InDelta(t, want, time.Since(start), float64(want/10))
 		}
 	})
