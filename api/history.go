@@ -4,7 +4,7 @@ import "time"
 
 // HistoryFilter selects records from history. A record must match all fields that are not empty.
 type HistoryFilter struct {
-	// Job is a pattern such as web/prod/*. Team and Stage are names.
+	// Job is a full name, a part of one, or a pattern such as web/prod/*. Team and Stage are names.
 	Job, Team, Stage string
 	// Agent is an agent's ID or host. States are any of failed and lost.
 	Agent  string
@@ -26,6 +26,8 @@ type HistoryFilter struct {
 	Task, Object string
 	// Token and Operation select writes in the audit log.
 	Token, Operation string
+	// Secret selects the writes of secrets in the audit log, or their reads, by a part of the name.
+	Secret string
 	// Workflow selects the deploys of a workflow's task jobs, or with "none" the deploys of all other jobs.
 	Workflow string
 	// Limit is the maximum size of a page. Cursor is where the page starts; "" is the newest record.
@@ -35,6 +37,8 @@ type HistoryFilter struct {
 	// events, which concern a job or a team. The server sets both; requests cannot.
 	Sees   func(job string) bool
 	Audits func(job, team string) bool
+	// The server moves Actor to ActorPart, and Agent to HostPart, if it is not a full name. No index serves those.
+	ActorPart, HostPart string
 }
 
 // HistoryExtent is how complete a scheduler's history is.

@@ -5,6 +5,8 @@ type SearchResults struct {
 	Items []SearchResult `json:"items"` // the best matches
 	// True when there are more matches than `items` has: search for more words.
 	More bool `json:"more,omitempty"`
+	// Why history was not searched for finished tasks and run groups; absent if it was, or if there is none.
+	HistoryProblem string `json:"history_problem,omitempty"`
 }
 
 // Found is the kind of a search result.
@@ -16,6 +18,7 @@ const (
 	FoundAgent  Found = "agent"  // an agent, by its host name or ID
 	FoundTask   Found = "task"   // a task, by the beginning of its ID, one of its ports, or its instance
 	FoundRun    Found = "run"    // a run, by its ID, group or requester
+	FoundGroup  Found = "group"  // a run group that only history has, by its whole name
 	FoundDeploy Found = "deploy" // a deploy, by its message, author, links, group, or the beginning of its digest
 )
 

@@ -14,6 +14,7 @@ func (c *Client) Audit(ctx context.Context, f api.HistoryFilter) (*api.HistoryPa
 	setParam(q, "token", f.Token)
 	setParam(q, "operation", f.Operation)
 	setParam(q, "object", f.Object)
+	setParam(q, "secret", f.Secret)
 	return get[api.HistoryPage[api.AuditEntry]](ctx, c, "/v1/audit", q)
 }
 

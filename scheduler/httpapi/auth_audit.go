@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -20,39 +21,45 @@ type auditHandlers struct {
 
 type listAuditInput struct {
 	HistoryParams
-	Actor     string `query:"actor" maxLength:"1024" doc:"Name of the caller that made the write"`
+	Actor     string `query:"actor" maxLength:"1024" doc:"Who made the write: a full name, or a part of one"`
 	Token     string `query:"token" maxLength:"1024" doc:"ID of the token that was used"`
 	Operation string `query:"operation" maxLength:"64" doc:"Operation of this API: put-job, scale-job, …; read-secrets lists the tasks that got secrets"`
 	Object    string `query:"object" maxLength:"255" doc:"ID of a deploy group, webhook or token"`
+	Secret    string `query:"secret" maxLength:"255" doc:"Name of a secret, or a part of one: its writes, or with the operation read-secrets its reads"`
 }
 
 // filter returns the filter for history. It matches teams with Audits instead of Team, because some
 // entries of a team are not about a job.
 func (in *listAuditInput) filter(ctx context.Context) (api.HistoryFilter, error) {
 	f, err := in.HistoryParams.filter(ctx)
+	onlyTeam := f.Team
 	f.Team, f.Types = "", []string{api.AuditType}
 	if in.Operation == api.ReadSecrets {
 		f.Types = []string{api.SecretsReadType}
 	}
 	f.Actor, f.Token, f.Operation, f.Object = in.Actor, in.Token, in.Operation, in.Object
+	f.Secret = match.Normalize(in.Secret)
 	c := callerOf(ctx)
 	f.Audits = func(job, team string) bool {
 		if job != "" {
 			team = api.JobKey(job).Team()
 		}
-		return (in.Team == "" || in.Team == team) && c.mayAudit(job, team)
+		return isUnsetOr(onlyTeam, team) && c.mayAudit(job, team)
 	}
 	return f, err
 }
 
 // matchesAuditFilter reports whether an audit filter selects an event, with the same result as in history.
-func matchesAuditFilter(f api.HistoryFilter, job func(string) bool, e *record.Event) bool {
+func matchesAuditFilter(f api.HistoryFilter, e *record.Event) bool {
 	a := e.GetAudit()
 	if !slices.Contains(f.Types, e.Type) || a == nil || e.At < f.From.UnixMilli() && !f.From.IsZero() ||
 		e.At >= f.To.UnixMilli() && !f.To.IsZero() {
 		return false
 	}
-	if f.Job != "" && !job(e.Job) || f.Stage != "" && !strings.Contains(e.Job, "/"+f.Stage+"/") {
+	if !match.Job(f.Job, e.Job) || f.Stage != "" && !strings.Contains(e.Job, "/"+f.Stage+"/") {
+		return false
+	}
+	if !match.Text(f.ActorPart, e.Actor) || f.Secret != "" && !e.AuditsSecret(f.Secret) {
 		return false
 	}
 	return (f.Actor == "" || f.Actor == e.Actor) && (f.Token == "" || f.Token == a.Token) &&
@@ -118,13 +125,17 @@ func (s auditHandlers) listAudit(
 		out.Body.History = s.History.State(ctx).HistoryExtent
 		out.Body.History.Gaps = gapsWithin(out.Body.History.Gaps, f.From, f.To)
 	}
-	found, more := s.auditInMemory(f, &pos, out.Body.History)
-	if !more && s.History != nil {
-		var past []engine.Published
-		if past, more, err = s.auditInHistory(ctx, f, &pos, f.Limit-len(found)); err != nil {
-			return nil, err
-		}
-		found = append(found, past...)
+	fromStart := func(ctx context.Context, f api.HistoryFilter) ([]engine.Published, string, error) {
+		found, _, err := s.readAudit(ctx, f, &auditCursor{}, out.Body.History)
+		return found, "", err
+	}
+	f, _ = widenToParts(ctx, s.Scheduler.View(), f, fromStart) // the next read reports the error
+	found, more, err := s.readAudit(ctx, f, &pos, out.Body.History)
+	if err != nil && len(found) == 0 {
+		return nil, err
+	}
+	if err != nil { // the next page fails
+		more = true
 	}
 	for _, e := range found {
 		out.Body.Items = append(out.Body.Items, auditEntry(s.apiEvent(callerOf(ctx), e)))
@@ -135,6 +146,18 @@ func (s auditHandlers) listAudit(
 	return out, nil
 }
 
+// readAudit returns the entries at a position, and advances it. If history fails, it still returns those in memory.
+func (s auditHandlers) readAudit(
+	ctx context.Context, f api.HistoryFilter, pos *auditCursor, extent api.HistoryExtent,
+) (found []engine.Published, more bool, err error) {
+	found, more = s.auditInMemory(f, pos, extent)
+	if more || s.History == nil {
+		return found, more, nil
+	}
+	past, more, err := s.auditInHistory(ctx, f, pos, f.Limit-len(found))
+	return append(found, past...), more, err
+}
+
 // auditInMemory returns matching entries that history does not have yet, and whether there are more than
 // fit on the page.
 func (s auditHandlers) auditInMemory(
@@ -143,13 +166,12 @@ func (s auditHandlers) auditInMemory(
 	if pos.historyCursor != "" {
 		return nil, false
 	}
-	job, _ := jobGlob(f.Job) // already validated
 	through := uint64(0)
 	if s.Scheduler.View().Cluster().GetIncarnation() == extent.Incarnation {
 		through = extent.Through
 	}
 	for _, e := range slices.Backward(s.Scheduler.Recent(through)) {
-		if pos.hasPassed(e.ID) || !matchesAuditFilter(f, job, e.Event) {
+		if pos.hasPassed(e.ID) || !matchesAuditFilter(f, e.Event) {
 			continue
 		}
 		if len(found) == f.Limit {

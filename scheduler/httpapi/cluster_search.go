@@ -45,6 +45,7 @@ func (s clusterHandlers) search(
 			out.Body.Items[i].Health = s.healthOf(v, job)
 		}
 	}
+	s.addPastMatches(ctx, v, strings.Fields(in.Query), cmp.Or(in.Limit, maxSearchResults), &out.Body)
 	return out, nil
 }
 

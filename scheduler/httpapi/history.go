@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -20,7 +21,7 @@ type historyHandlers struct{ *handlerDeps }
 // HistoryParams holds the parameters that all lists of history share.
 type HistoryParams struct {
 	Paging
-	Job   string `query:"job" maxLength:"255" doc:"Pattern of jobs: web/prod/*"`
+	Job   string `query:"job" maxLength:"255" doc:"Full name of a job, a part of a name, or a pattern: web/prod/*"`
 	Team  string `query:"team" maxLength:"255" doc:"Team that owns the job"`
 	Stage string `query:"stage" maxLength:"255" doc:"Stage of the job"`
 	From  string `query:"from" maxLength:"64" doc:"Only items that ended at this time or later (RFC 3339)"`
@@ -28,9 +29,11 @@ type HistoryParams struct {
 }
 
 func (p HistoryParams) filter(ctx context.Context) (f api.HistoryFilter, err error) {
-	f = api.HistoryFilter{Job: p.Job, Team: p.Team, Stage: p.Stage, Limit: p.limit()}
-	if _, err := jobGlob(p.Job); err != nil {
-		return f, err
+	f = api.HistoryFilter{
+		Job: match.Normalize(p.Job), Team: match.Normalize(p.Team), Stage: match.Normalize(p.Stage), Limit: p.limit(),
+	}
+	if err := match.Check(p.Job); err != nil {
+		return f, invalidInput("query.job", p.Job, "%v", err)
 	}
 	f.From, err = parseTime("query.from", p.From)
 	if err != nil {
@@ -94,6 +97,10 @@ func historyPage[R, T any](
 	ctx context.Context, s *handlerDeps, f api.HistoryFilter,
 	list func(context.Context, api.HistoryFilter) ([]R, string, error), convert func(R) T,
 ) (*opResponse[api.HistoryPage[T]], error) {
+	f, err := widenToParts(ctx, s.Scheduler.View(), f, list)
+	if err != nil {
+		return nil, historyProblem(err)
+	}
 	records, next, err := list(ctx, f)
 	if err != nil {
 		return nil, historyProblem(err)
@@ -132,7 +139,7 @@ func (s historyHandlers) prepareQuery(
 
 type pastTasksInput struct {
 	HistoryParams
-	Agent string `query:"agent" maxLength:"255" doc:"ID or host name of an agent"`
+	Agent string `query:"agent" maxLength:"255" doc:"ID or host name of an agent, or a part of a host name"`
 	State string `query:"state" maxLength:"255" doc:"States of the tasks, separated by commas: finished, failed, killed, lost"`
 	Text  string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
 	Run   string `query:"run" maxLength:"255" doc:"ID of a run; needs job"`
@@ -150,7 +157,8 @@ func (s historyHandlers) listPastTasks(
 	if err != nil {
 		return nil, err
 	}
-	if f.Run != "" && (in.Job == "" || strings.ContainsAny(in.Job, `*?[\`)) {
+	_, namesJob := match.FullName(f.Job)
+	if f.Run != "" && !namesJob {
 		return nil, invalidInput("query.run", in.Run,
 			"needs the job that it belongs to: set query.job to team/stage/name")
 	}
@@ -159,6 +167,11 @@ func (s historyHandlers) listPastTasks(
 		return nil, err
 	}
 	v := s.Scheduler.View()
+	if namesJob && f.Run == "" {
+		if f, err = s.widenToTaskJobs(ctx, v, f); err != nil {
+			return nil, historyProblem(err)
+		}
+	}
 	return historyPage(ctx, s.handlerDeps, f, h.Tasks, func(r *record.Task) api.Task {
 		t := s.apiTask(ctx, v, r)
 		t.Archived = v.Task(r.Id) == nil
@@ -171,7 +184,7 @@ type pastRunsInput struct {
 	State     string   `query:"state" maxLength:"255" doc:"States of the runs, separated by commas: succeeded, failed, cancelled, skipped, missed"`
 	Parameter []string `query:"parameter,explode" maxItems:"20" doc:"Value of a parameter as NAME=VALUE; may be repeated"`
 	Text      string   `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
-	Actor     string   `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+	Actor     string   `query:"actor" maxLength:"255" doc:"Who requested or caused it: a full name, or a part of one"`
 	Group     string   `query:"group" maxLength:"255" doc:"Build or batch that the run belongs to"`
 }
 
@@ -213,7 +226,7 @@ type pastDeploysInput struct {
 	HistoryParams
 	State string `query:"state" maxLength:"255" doc:"States of the deploys, separated by commas: succeeded, failed, superseded, rolled_back, cancelled"`
 	Text  string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
-	Actor string `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+	Actor string `query:"actor" maxLength:"255" doc:"Who requested or caused it: a full name, or a part of one"`
 
 	Workflow string `query:"workflow" maxLength:"255" doc:"Only jobs for the tasks of this workflow; with none, all other jobs"`
 }
@@ -262,8 +275,8 @@ func pastWorkflow(v *engine.View, job string) string {
 type pastEventsInput struct {
 	HistoryParams
 	Type   string `query:"type" maxLength:"1024" doc:"Patterns of event types, separated by commas: deploy.*,task.failed"`
-	Agent  string `query:"agent" maxLength:"255" doc:"ID or host name of an agent"`
-	Actor  string `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+	Agent  string `query:"agent" maxLength:"255" doc:"ID or host name of an agent, or a part of a host name"`
+	Actor  string `query:"actor" maxLength:"255" doc:"Who requested or caused it: a full name, or a part of one"`
 	Task   string `query:"task" maxLength:"255" doc:"ID of a task"`
 	Run    string `query:"run" maxLength:"255" doc:"ID of a run; needs job"`
 	Object string `query:"object" maxLength:"255" doc:"ID of a deploy group, webhook, token or scheduler"`

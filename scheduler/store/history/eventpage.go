@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -66,7 +67,7 @@ func (r *reader) listEvents(ctx context.Context, f api.HistoryFilter) (out []eng
 	if err != nil {
 		return nil, "", err
 	}
-	find, match, none, err := r.planEvents(ctx, f)
+	find, matches, none, err := r.planEvents(ctx, f)
 	if err != nil || none {
 		return nil, "", err
 	}
@@ -86,7 +87,7 @@ func (r *reader) listEvents(ctx context.Context, f api.HistoryFilter) (out []eng
 				from = min(pos.i, from)
 			}
 			for i := from - 1; i >= 0; i-- {
-				if !match(events[i].Event) {
+				if !matches(events[i].Event) {
 					continue
 				}
 				if len(out) == f.Limit {
@@ -134,7 +135,7 @@ func (r *reader) readBlocks(ctx context.Context, f search, pos position) ([]even
 // them. none reports that nothing can match.
 func (r *reader) planEvents(
 	ctx context.Context, f api.HistoryFilter,
-) (p search, match func(*record.Event) bool, none bool, err error) {
+) (p search, matches func(*record.Event) bool, none bool, err error) {
 	p = search{table: eventsTable, to: maxKey}
 	from, to := int64(0), int64(1)<<62
 	if !f.From.IsZero() {
@@ -165,7 +166,8 @@ func (r *reader) planEvents(
 	return p, func(e *record.Event) bool {
 		return e.At >= from && e.At < to && (e.Job == "" && !byJob || matchesJob(f, e.Job)) &&
 			(f.Agent == "" || e.Agent == f.Agent || e.Host == f.Agent) &&
-			(f.Actor == "" || e.Actor == f.Actor) && (f.Task == "" || e.Task == f.Task) &&
+			(f.HostPart == "" || match.Text(f.HostPart, e.Host)) &&
+			matchesActor(f, e.Actor) && (f.Task == "" || e.Task == f.Task) &&
 			(f.Object == "" || e.Object == f.Object) &&
 			(f.Run == "" || e.Run == f.Run) && matchesType(f.Types, e.Type) && matchesAudit(f, e)
 	}, none, err
@@ -187,6 +189,9 @@ func typeTerms(patterns []string) (out []string) {
 
 func matchesAudit(f api.HistoryFilter, e *record.Event) bool {
 	a := e.GetAudit()
+	if f.Secret != "" && !e.AuditsSecret(f.Secret) {
+		return false
+	}
 	return (f.Token == "" || a.GetToken() == f.Token) && (f.Operation == "" || a.GetOperation() == f.Operation) &&
 		(f.Audits == nil || a == nil || f.Audits(e.Job, a.Team))
 }

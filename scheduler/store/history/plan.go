@@ -2,11 +2,11 @@ package history
 
 import (
 	"context"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -188,16 +188,20 @@ func (p *plan) termGroups(f api.HistoryFilter) (groups [][]string) {
 					return false
 				}
 			}
-			return (f.Actor == "" || run.RequestedBy == f.Actor) && (f.Group == "" || run.Group == f.Group)
+			return matchesActor(f, run.RequestedBy) && (f.Group == "" || run.Group == f.Group)
 		}
 	case deploys:
 		if f.Actor != "" {
 			groups = append(groups, []string{hashTerm(actorPrefix, f.Actor)})
-			p.match = func(m record.Message) bool { return m.(*record.Deploy).Author == f.Actor }
 		}
+		p.match = func(m record.Message) bool { return matchesActor(f, m.(*record.Deploy).Author) }
 	}
 	slices.SortFunc(groups, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
 	return groups
+}
+
+func matchesActor(f api.HistoryFilter, actor string) bool {
+	return (f.Actor == "" || f.Actor == actor) && (f.ActorPart == "" || match.Text(f.ActorPart, actor))
 }
 
 // selection is the set of jobs or agents that a filter selects. Unless restricted is set, it includes all of them.
@@ -244,18 +248,13 @@ func (r *reader) matchingJobs(ctx context.Context, f api.HistoryFilter) (out []n
 	if !filtersByJob(f) {
 		return nil, nil
 	}
-	prefix := f.Job
-	if i := strings.IndexAny(prefix, `*?[\`); i >= 0 {
-		prefix = prefix[:i]
-	} else if prefix != "" {
-		f.Job = ""
+	prefix := match.JobPrefix(f.Job)
+	if prefix == "" && f.Team != "" {
+		prefix = f.Team + "/"
 	}
-	query, args := `SELECT n, name FROM jobs WHERE name = ?`, []any{prefix}
-	if f.Job != "" || prefix == "" {
-		if prefix == "" && f.Team != "" {
-			prefix = f.Team + "/"
-		}
-		query, args = `SELECT n, name FROM jobs WHERE name >= ? AND name < ?`, []any{prefix, prefix + "\U0010ffff"}
+	query, args := `SELECT n, name FROM jobs WHERE name >= ? AND name < ?`, []any{prefix, prefix + "\U0010ffff"}
+	if job, isFull := match.FullName(f.Job); isFull {
+		query, args = `SELECT n, name FROM jobs WHERE name = ?`, []any{job}
 	}
 	rows, err := r.query(ctx, query, args...)
 	if err != nil {
@@ -276,32 +275,35 @@ func (r *reader) matchingJobs(ctx context.Context, f api.HistoryFilter) (out []n
 
 func matchesJob(f api.HistoryFilter, job string) bool {
 	team, stage, _ := api.JobKey(job).Split()
-	if f.Job != "" {
-		if ok, _ := path.Match(f.Job, job); !ok {
-			return false
-		}
-	}
-	return (f.Team == "" || f.Team == team) && (f.Stage == "" || f.Stage == stage) && (f.Sees == nil || f.Sees(job))
+	isInScope := (f.Team == "" || f.Team == team) && (f.Stage == "" || f.Stage == stage)
+	return isInScope && match.Job(f.Job, job) && (f.Sees == nil || f.Sees(job))
 }
 
 // selectAgents returns the agents that a filter selects: one by its ID, or several by their host.
 func (r *reader) selectAgents(ctx context.Context, f api.HistoryFilter) (selection, error) {
-	c := selection{restricted: f.Agent != ""}
+	c := selection{restricted: f.Agent != "" || f.HostPart != ""}
 	if !c.restricted {
 		return c, nil
 	}
-	rows, err := r.query(ctx, `SELECT n FROM agents WHERE agent = ? UNION SELECT n FROM agents WHERE host = ?`, f.Agent,
-		f.Agent)
+	query := `SELECT n, host FROM agents WHERE agent = ? UNION SELECT n, host FROM agents WHERE host = ?`
+	args := []any{f.Agent, f.Agent}
+	if f.Agent == "" {
+		query, args = `SELECT n, host FROM agents`, nil
+	}
+	rows, err := r.query(ctx, query, args...)
 	if err != nil {
 		return c, err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var n int64
-		if err := rows.Scan(&n); err != nil {
+		var host string
+		if err := rows.Scan(&n, &host); err != nil {
 			return c, err
 		}
-		c.numbers = append(c.numbers, n)
+		if match.Text(f.HostPart, host) {
+			c.numbers = append(c.numbers, n)
+		}
 	}
 	return c, rows.Err()
 }
