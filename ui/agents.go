@@ -22,12 +22,11 @@ const (
 
 // agentsPage shows the capacity of all agents, the held agents, and one page of the list of agents.
 type agentsPage struct {
-	Agents  []api.Agent
-	Next    string
+	Agents  list[api.Agent]
 	Summary *api.Summary
-	Held    []api.Agent // at most maxAgentsShown
-	Drains  holdCounts  // counts all held agents
-	By      []string    // attributes to group agents by
+	Held    list[api.Agent]
+	Drains  holdCounts // counts all held agents
+	By      []string   // attributes to group agents by
 	places  map[string]holdCounts
 }
 
@@ -76,16 +75,18 @@ func (p *agentPage) Leaves(task string) string { return p.waitReasons[task] }
 
 func (s *Server) addAgentPages() {
 	s.addPage("/ui/agents", "agents", func(v *visit) (string, any, error) {
-		list, err := v.AgentPage(v.ctx(), maxAgentsShown, v.query("cursor"))
+		l, err := readPage(v, "cursor", maxAgentsShown, func(cursor string, limit int) (*api.Page[api.Agent], error) {
+			return v.AgentPage(v.ctx(), limit, cursor)
+		})
 		if err != nil {
 			return "", nil, err
 		}
-		p := &agentsPage{Agents: list.Items, Next: list.Next}
+		p := &agentsPage{Agents: l}
 		p.Summary, err = v.Summary(v.ctx(), v.query("by"))
 		if err != nil {
 			return "", nil, err
 		}
-		p.By = attributeNames(p.Agents, p.Summary.By)
+		p.By = attributeNames(l.Listed, p.Summary.By)
 		return "Agents", p, v.addHeld(p)
 	})
 	s.addPage(areaRoute, "area", func(v *visit) (string, any, error) { return v.loadArea(v.arg("agent")) })
@@ -95,16 +96,17 @@ func (s *Server) addAgentPages() {
 // addHeld adds the held agents, those with tasks first. If the summary shows none, it sends no request.
 func (v *visit) addHeld(p *agentsPage) error {
 	isHeld := func(a api.Agent) bool { return a.Hold != nil }
-	if p.Summary.Agents.Barred == 0 && !slices.ContainsFunc(p.Agents, isHeld) {
+	if p.Summary.Agents.Barred == 0 && !slices.ContainsFunc(p.Agents.Listed, isHeld) {
 		return nil
 	}
 	all, err := v.Agents(v.ctx())
 	if err != nil {
 		return err
 	}
-	p.Held, p.places = slices.DeleteFunc(all, func(a api.Agent) bool { return !isHeld(a) }), map[string]holdCounts{}
-	for i := range p.Held {
-		a := &p.Held[i]
+	held := slices.DeleteFunc(all, func(a api.Agent) bool { return !isHeld(a) })
+	p.places = map[string]holdCounts{}
+	for i := range held {
+		a := &held[i]
 		p.Drains.add(a)
 		if value, ok := attributeOf(a, p.Summary.By); ok || !a.Gone {
 			counts := p.places[value]
@@ -112,8 +114,8 @@ func (v *visit) addHeld(p *agentsPage) error {
 			p.places[value] = counts
 		}
 	}
-	slices.SortStableFunc(p.Held, func(a, b api.Agent) int { return cmp.Compare(holdRank(a.Hold), holdRank(b.Hold)) })
-	p.Held = p.Held[:min(len(p.Held), maxAgentsShown)]
+	slices.SortStableFunc(held, func(a, b api.Agent) int { return cmp.Compare(holdRank(a.Hold), holdRank(b.Hold)) })
+	p.Held = slicePage(v, "held", maxAgentsShown, held)
 	return nil
 }
 
@@ -180,15 +182,10 @@ func (v *visit) loadAgent(name string) (string, any, error) {
 			p.waitReasons[t.Task] = t.Waits
 		}
 	}
-	for t, err := range client.All(func(cursor string) (*api.Page[api.Task], error) { // each page scans only some tasks
-		return v.Client.Tasks(v.ctx(), client.TaskFilter{Agent: a.ID, Limit: 500, Cursor: cursor})
-	}) {
-		if err != nil {
-			return "", nil, err
-		}
-		p.Tasks = append(p.Tasks, t)
-	}
-	return a.Host, p, nil
+	p.Tasks, err = readAll(func(cursor string, limit int) (*api.Page[api.Task], error) {
+		return v.Client.Tasks(v.ctx(), client.TaskFilter{Agent: a.ID, Limit: limit, Cursor: cursor})
+	})
+	return a.Host, p, err
 }
 
 // agentPath returns the path of an agent's page. For a machine that is gone, the API needs the host name.

@@ -40,9 +40,12 @@ func (s *Server) explainLogs(w http.ResponseWriter, r *http.Request) {
 
 // emptyLogReason explains why the log of the page's job has no lines with these filters.
 func (v *visit) emptyLogReason(o client.JobLogOptions) string {
-	tasks, err := v.loggedTasks(o)
+	tasks, isAll, err := v.loggedTasks(o)
 	if err != nil {
 		return problemText(err)
+	}
+	if len(tasks) == 0 && !isAll {
+		return "No lines were found, but not all tasks of the job could be examined."
 	}
 	if len(tasks) == 0 {
 		return v.noTasksReason(o)
@@ -56,25 +59,34 @@ func (v *visit) emptyLogReason(o client.JobLogOptions) string {
 	return v.noOutputReason(tasks[0])
 }
 
-// loggedTasks returns the tasks that filters select, newest first.
-func (v *visit) loggedTasks(o client.JobLogOptions) ([]api.Task, error) {
-	live, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Ended: true, Limit: 1000})
-	if err != nil {
-		return nil, err
+// loggedTasks returns the tasks that filters select, newest first, and whether it has examined all tasks of the job.
+func (v *visit) loggedTasks(o client.JobLogOptions) (tasks []api.Task, isAll bool, err error) {
+	const maxExamined = 1000
+	tasks, isAll, err = readSample(maxExamined, v.taskReader(client.TaskFilter{Job: v.job(), Ended: true}))
+	if err != nil && !isNotFound(err) {
+		return nil, false, err
 	}
-	tasks := live.Items
 	if len(tasks) == 0 {
-		// Otherwise, there is no history.
-		if past, err := optional(v, v.PastTasks, api.HistoryFilter{Job: v.job(), Limit: 100}); err == nil {
-			tasks = past.Items
-		}
+		tasks, isAll = v.pastTasksOfJob(maxExamined)
 	}
 	tasks = slices.DeleteFunc(tasks, func(t api.Task) bool {
 		return len(o.Instances) > 0 && (t.Instance == nil || !slices.Contains(o.Instances, *t.Instance)) ||
 			len(o.Runs) > 0 && !slices.Contains(o.Runs, t.Run)
 	})
 	slices.SortStableFunc(tasks, func(a, b api.Task) int { return b.CreatedAt.Compare(a.CreatedAt) })
-	return tasks, nil
+	return tasks, isAll, nil
+}
+
+// pastTasksOfJob returns the latest tasks of the page's job that history has, and whether they are all.
+func (v *visit) pastTasksOfJob(limit int) (tasks []api.Task, isAll bool) {
+	tasks, isAll, _ = readSample(limit, func(cursor string, limit int) (*api.Page[api.Task], error) {
+		page, err := optional(v, v.PastTasks, api.HistoryFilter{Job: v.job(), Cursor: cursor, Limit: limit})
+		if err != nil {
+			return endWithoutHistory[api.Task](err)
+		}
+		return withoutExtent(page, nil)
+	})
+	return tasks, isAll
 }
 
 func (v *visit) noTasksReason(o client.JobLogOptions) string {

@@ -37,7 +37,6 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"inWords":  cron.Describe,
 		"state":    stateElement,
 		"plural":   english.Plural[int],
-		"atLeast":  atLeast,
 		"cpus":     formatCPUs,
 		"cpu":      cpusUsed,
 		"memory":   memoryUsed,
@@ -78,17 +77,11 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"itemLabel":  api.ItemLabel,
 		"taskTitle":  taskTitle,
 		"jobLink":    jobLink,
-	}
-}
 
-// atLeast returns the number of items on a page, with a "+" if it reached the limit and there may be
-// more.
-func atLeast(items any, limit int) string {
-	n := reflect.ValueOf(items).Len()
-	if n == limit {
-		return fmt.Sprintf("%d+", n)
+		"pastJobLink": pastJobLink,
+		"leftOut":     leftOut,
+		"cutOff":      cutOff,
 	}
-	return fmt.Sprint(n)
 }
 
 func hostAndPort(host string, port uint32) string { return net.JoinHostPort(host, fmt.Sprint(port)) }

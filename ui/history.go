@@ -1,60 +1,52 @@
 package ui
 
 import (
+	"strings"
+	"time"
+
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 )
+
+const historyRowsPerPage = 50
 
 // historyPage is a page of history or of the audit log, with the filters in its address.
 type historyPage[T any] struct {
-	Items                          []T
-	Next                           string
-	Job, Agent, State, Text, Actor string
-	From, To                       string // in UTC, in the format of form inputs
+	list[T]
+	api.HistoryFilter
+	State string
 }
 
-func loadHistory[T any](v *visit, get func(api.HistoryFilter) (*api.HistoryPage[T], error)) (*historyPage[T], error) {
-	p := &historyPage[T]{
-		Job:   v.query("job"),
-		Agent: v.query("agent"),
-		State: v.query("state"),
-		Text:  v.query("text"),
-		Actor: v.query("actor"),
+// InputFrom and InputTo return the period in UTC, in the format of form inputs.
+func (p *historyPage[T]) InputFrom() string { return formatInputTime(p.From) }
+func (p *historyPage[T]) InputTo() string   { return formatInputTime(p.To) }
+
+func loadHistory[T any](v *visit, read historyReader[T]) (p *historyPage[T], err error) {
+	p = &historyPage[T]{State: v.query("state"), HistoryFilter: api.HistoryFilter{
+		Job: v.query("job"), Agent: v.query("agent"), Text: strings.TrimSpace(v.query("text")),
+		Actor: v.query("actor"), Secret: v.query("secret"), Operation: v.query("operation"),
+		States: strict.Split(v.query("state")), Limit: historyRowsPerPage,
+	}}
+	p.Invalid = map[string]string{}
+	for name, field := range map[string]*time.Time{"from": &p.From, "to": &p.To} {
+		if *field, err = parseQueryTime(v.query(name)); err != nil {
+			p.Invalid[name] = problemText(err)
+		}
 	}
-	f := api.HistoryFilter{
-		Job: p.Job, Agent: p.Agent, Text: p.Text, Actor: p.Actor, Limit: 50, Cursor: v.query("cursor"),
+	if len(p.Invalid) > 0 {
+		return p, nil
 	}
-	var err error
-	f.From, err = parseQueryTime(v.query("from"))
-	if err != nil {
-		return nil, err
-	}
-	f.To, err = parseQueryTime(v.query("to"))
-	if err != nil {
-		return nil, err
-	}
-	p.From, p.To = formatInputTime(f.From), formatInputTime(f.To)
-	if p.State != "" {
-		f.States = []string{p.State}
-	}
-	page, err := get(f)
-	if err != nil {
-		return p, err
-	}
-	p.Items, p.Next = page.Items, page.Next
-	return p, nil
+	p.list, err = readHistory(v.ctx(), v, "cursor", p.HistoryFilter, read)
+	return p, err
 }
 
 func (s *Server) addHistoryPages() {
 	s.addPage("/ui/history", "history", func(v *visit) (string, any, error) {
-		p, err := loadHistory(v, func(f api.HistoryFilter) (*api.HistoryPage[api.Task], error) {
-			return v.PastTasks(v.ctx(), f)
-		})
+		p, err := loadHistory(v, v.PastTasks)
 		return "History", p, err
 	})
 	s.addPage("/ui/audit", "audit", func(v *visit) (string, any, error) {
-		p, err := loadHistory(v, func(f api.HistoryFilter) (*api.HistoryPage[api.AuditEntry], error) {
-			return v.Audit(v.ctx(), f)
-		})
+		p, err := loadHistory(v, v.Audit)
 		return "Audit log", p, err
 	})
 }

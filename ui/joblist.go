@@ -13,18 +13,16 @@ import (
 )
 
 const (
-	jobsPerPage = 100
 	// stateAttention is the filter for all jobs that have problems.
 	stateAttention = "attention"
 )
 
 // jobList is a page of the list of jobs, with the filters and the order in its address.
 type jobList struct {
-	Jobs    []api.Job
+	list[api.Job]
 	Starred []api.Job // always shown first, regardless of filters
 	// Others are the repositories, deploy groups and agents that the start page counts with these jobs.
 	Others []api.Impact
-	Next   string
 
 	Team, Stage, Name, Kind string
 	State                   string // a health, stateAttention, or a status
@@ -52,21 +50,50 @@ func (v *visit) loadJobList() (string, any, error) {
 		State: v.query("state"), Sort: api.JobOrder(v.query("sort")), Reverse: v.query("reverse") == "true",
 		query: v.r.URL.Query(),
 	}
-	page, err := v.Jobs(v.ctx(), l.filter())
+	var err error
+	l.list, err = readPage(v, "cursor", rowsPerPage, v.jobReader(l.filter()))
 	if err != nil {
 		return "", nil, err
 	}
-	l.Jobs, l.Next = page.Items, page.Next
+	l.nameStateErrors()
 	if v.r.URL.RawQuery == "" {
 		l.loadStarred(v)
 	}
 	return "Jobs", l, l.loadOthers(v)
 }
 
+// jobReader reads the jobs that a filter selects.
+func (v *visit) jobReader(f client.JobFilter) pageReader[api.Job] {
+	return func(cursor string, limit int) (*api.Page[api.Job], error) {
+		f.Cursor, f.Limit = cursor, limit
+		return v.Jobs(v.ctx(), f)
+	}
+}
+
+// listedJob returns a job as lists have it, or false if it is gone or hidden. Unlike a read of the job, that is not
+// audited as a denied request.
+func (v *visit) listedJob(key string, recentRuns bool) (api.Job, bool) {
+	team, stage, name := api.JobKey(key).Split()
+	jobs, _ := readAll(v.jobReader(client.JobFilter{Team: team, Stage: stage, Name: name, RecentRuns: recentRuns}))
+	i := slices.IndexFunc(jobs, func(j api.Job) bool { return j.Job == key })
+	if i < 0 {
+		return api.Job{}, false
+	}
+	return jobs[i], true
+}
+
+// nameStateErrors gives an error about the API's status the name of the page's filter.
+func (l *jobList) nameStateErrors() {
+	if message, ok := l.Invalid["status"]; ok {
+		l.Invalid["state"] = message
+		delete(l.Invalid, "status")
+	}
+}
+
 func (l *jobList) filter() client.JobFilter {
 	f := client.JobFilter{
 		Team: l.Team, Stage: l.Stage, Name: l.Name, Kind: api.Kind(l.Kind), Sort: l.Sort, Reverse: l.Reverse,
-		RecentRuns: true, Limit: jobsPerPage, Cursor: l.query.Get("cursor"),
+		RecentRuns: true,
 	}
 	switch health := api.JobHealth(l.State); {
 	case l.State == stateAttention:
@@ -84,19 +111,12 @@ func (l *jobList) filter() client.JobFilter {
 
 func (l *jobList) loadStarred(v *visit) {
 	for _, key := range v.starred() {
-		if i := slices.IndexFunc(l.Jobs, func(j api.Job) bool { return j.Job == key }); i >= 0 {
-			l.Starred = append(l.Starred, l.Jobs[i])
+		if i := slices.IndexFunc(l.Listed, func(j api.Job) bool { return j.Job == key }); i >= 0 {
+			l.Starred = append(l.Starred, l.Listed[i])
 			continue
 		}
-		team, stage, name := api.JobKey(key).Split()
-		page, err := v.Jobs(v.ctx(), client.JobFilter{Team: team, Stage: stage, Name: name, RecentRuns: true})
-		if err != nil {
-			continue
-		}
-		for _, j := range page.Items { // none, if the job was removed
-			if j.Job == key {
-				l.Starred = append(l.Starred, j)
-			}
+		if j, ok := v.listedJob(key, true); ok {
+			l.Starred = append(l.Starred, j)
 		}
 	}
 }
@@ -106,7 +126,7 @@ func (l *jobList) loadOthers(v *visit) error {
 	health := api.JobHealth(l.State)
 	mayHaveOthers := health == api.HealthFailedChange || health == api.HealthAtRisk
 	isNarrowed := cmp.Or(l.Stage, l.Name, l.Kind) != ""
-	if !mayHaveOthers || isNarrowed || l.Next != "" {
+	if !mayHaveOthers || isNarrowed || len(l.Invalid) > 0 {
 		return nil
 	}
 	summary, err := v.TeamSummary(v.ctx(), l.Team)

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -11,22 +12,28 @@ import (
 
 const jobRoute = "/ui/jobs/{team}/{stage}/{name}"
 
+// The page of a job lists this many live tasks at a time, and its latest runs and failures.
+const (
+	tasksPerPage     = 500
+	maxRunsShown     = 20
+	maxFailuresShown = 5
+)
+
 // jobPage shows one job and what it runs.
 type jobPage struct {
 	*api.Job
 	Path    string
-	Tasks   []api.Task // live tasks, in the order of compareTasks
-	Failed  []api.Task // latest failures, newest first
-	Deploys []deployChanges
-	Runs    []api.Run
+	Tasks   list[api.Task] // live tasks, in the order of compareTasks
+	Failed  list[api.Task] // latest failures, newest first
+	Deploys list[deployChanges]
+	Runs    list[api.Run]
 	Flow    *workflowGrid // of a workflow
 	Past    *jobUsage     // nil for a workflow, whose tasks are jobs of their own
 	usages
 	workflowOverview
 	Source jobSource
 	*causes
-	Problems  []problem // apart from a quarantine
-	MoreTasks bool      // Tasks has only the first of the live tasks
+	Problems []problem // apart from a quarantine
 
 	Parameters map[string]map[string]string // of the runs in Failed, by ID
 }
@@ -51,6 +58,8 @@ func (j *jobPage) Deploying() *api.Deploy {
 func (s *Server) addJobPages() {
 	s.addPage("/ui/jobs", "jobs", func(v *visit) (string, any, error) { return v.loadJobList() })
 	s.addPage(jobRoute, "job", func(v *visit) (string, any, error) { return v.loadJob() })
+	s.addPage(jobRoute+"/deploys", "deploys", (*visit).loadDeployList)
+	s.router.HandleFunc(jobRoute+"/usage.csv", s.serveUsageCSV).Methods(http.MethodGet)
 	s.router.HandleFunc(jobRoute+"/star", s.toggleStar).Methods(http.MethodPost)
 }
 
@@ -61,23 +70,18 @@ func (v *visit) loadJob() (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	tasks, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Limit: 500})
+	j.Tasks, err = readPage(v, "tasks", tasksPerPage, v.taskReader(client.TaskFilter{Job: v.job()}))
 	if err != nil {
 		return "", nil, err
 	}
-	j.Tasks, j.MoreTasks = tasks.Items, tasks.Next != ""
-	slices.SortStableFunc(j.Tasks, compareTasks)
+	slices.SortStableFunc(j.Tasks.Listed, compareTasks)
 	j.Failed, err = v.lastFailures()
 	if err != nil {
 		return "", nil, err
 	}
-	j.Parameters = v.runParameters(j.Failed)
+	j.Parameters = v.runParameters(j.Failed.Listed)
 	j.usages = v.loadUsage(client.UsageFilter{Job: v.job()})
-	deploys, err := v.Deploys(v.ctx(), v.job(), 10, "")
-	if err != nil {
-		return "", nil, err
-	}
-	j.Deploys, err = v.diffDeploys(deploys.Items)
+	j.Deploys, err = v.latestDeploys()
 	if err != nil {
 		return "", nil, err
 	}
@@ -88,16 +92,16 @@ func (v *visit) loadJob() (string, any, error) {
 	}
 	j.Past = v.loadJobUsage(j.Job)
 	if j.Kind == api.KindWorkflow {
-		j.Flow, err = v.loadWorkflowGrid(j.Spec)
+		j.Flow, err = v.loadWorkflowGrid(j.Job)
 		if err != nil {
 			return "", nil, err
 		}
 	} else if !j.Service() {
-		runs, err := v.RunsAndPast(v.ctx(), v.job(), client.RunFilter{Limit: 20}, j.CreatedAt)
+		all := nextStep{"All runs", j.Path + "/runs"}
+		j.Runs, err = readFirst(maxRunsShown, all, v.runReader(client.RunFilter{}, j.CreatedAt))
 		if err != nil {
 			return "", nil, err
 		}
-		j.Runs = runs.Items
 	}
 	j.explainProblems()
 	return v.job(), j, nil
@@ -107,7 +111,7 @@ func (v *visit) loadJob() (string, any, error) {
 func (j *jobPage) explainProblems() {
 	attention := withoutQuarantines(j.Attention)
 	j.Problems, j.causes = problemsOf(attention), &causes{}
-	tasks := slices.Concat(j.Tasks, j.Failed)
+	tasks := slices.Concat(j.Tasks.Listed, j.Failed.Listed)
 	for _, a := range attention {
 		j.add(a.Headline(), a.Message)
 		if i := slices.IndexFunc(tasks, func(t api.Task) bool { return t.ID == a.Task }); i >= 0 {
@@ -116,8 +120,8 @@ func (j *jobPage) explainProblems() {
 		if d := j.LatestDeploy; d != nil && d.Number == a.Deploy {
 			j.add(d.Diagnosis.Cause, d.Reason)
 		}
-		if i := slices.IndexFunc(j.Runs, func(r api.Run) bool { return r.ID == a.Run }); i >= 0 {
-			j.add(j.Runs[i].Reason)
+		if i := slices.IndexFunc(j.Runs.Listed, func(r api.Run) bool { return r.ID == a.Run }); i >= 0 {
+			j.add(j.Runs.Listed[i].Reason)
 		}
 	}
 	for i := range j.Pending {
@@ -135,7 +139,7 @@ func (j *jobPage) explainProblems() {
 // InstanceCount returns how many instances have tasks. During a deploy, an instance may have two.
 func (j *jobPage) InstanceCount() int {
 	instances := map[int]bool{}
-	for _, t := range j.Tasks {
+	for _, t := range j.Tasks.Listed {
 		instances[instanceOf(t)] = true
 	}
 	return len(instances)
@@ -143,7 +147,7 @@ func (j *jobPage) InstanceCount() int {
 
 // StoppingCount returns how many of the listed tasks are being stopped.
 func (j *jobPage) StoppingCount() (n int) {
-	for _, t := range j.Tasks {
+	for _, t := range j.Tasks.Listed {
 		if t.Stopping != "" {
 			n++
 		}
@@ -186,24 +190,34 @@ func (v *visit) diffDeploys(deploys []api.Deploy) ([]deployChanges, error) {
 	return all, nil
 }
 
-// lastFailures returns the job's newest failed tasks.
-func (v *visit) lastFailures() ([]api.Task, error) {
-	first, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Ended: true, Limit: 500})
-	if err != nil {
-		return nil, err
+// taskReader reads the tasks that a filter selects.
+func (v *visit) taskReader(f client.TaskFilter) pageReader[api.Task] {
+	return func(cursor string, limit int) (*api.Page[api.Task], error) {
+		f.Cursor, f.Limit = cursor, limit
+		return v.Client.Tasks(v.ctx(), f)
 	}
-	tasks := first.Items
-	if first.Next != "" { // in a large build, failures may be on any page
-		filter := client.TaskFilter{Job: v.job(), Ended: true, State: "failed", Limit: 500, Cursor: first.Next}
-		rest, err := v.Client.Tasks(v.ctx(), filter)
+}
+
+// lastFailures returns the job's newest failed tasks.
+func (v *visit) lastFailures() (l list[api.Task], err error) {
+	var tasks []api.Task
+	isAll := true
+	for _, state := range []string{"failed", "lost"} { // a task that could not be started is lost
+		filter := client.TaskFilter{Job: v.job(), Ended: true, State: state}
+		some, isAllOfState, err := readSample(tasksPerPage, v.taskReader(filter))
 		if err != nil {
-			return nil, err
+			return l, err
 		}
-		tasks = append(tasks, rest.Items...)
+		tasks, isAll = append(tasks, some...), isAll && isAllOfState
 	}
 	tasks = slices.DeleteFunc(tasks, func(t api.Task) bool { return !t.Failed() })
 	slices.SortStableFunc(tasks, func(a, b api.Task) int { return b.EndedAt.Compare(*a.EndedAt) })
-	return tasks[:min(len(tasks), 5)], nil
+	l.Listed = tasks[:min(len(tasks), maxFailuresShown)]
+	if len(tasks) > maxFailuresShown || !isAll {
+		query := url.Values{"job": {v.job()}, "state": {"failed"}}
+		l.Links = []nextStep{{"All failures", "/ui/history?" + query.Encode()}}
+	}
+	return l, nil
 }
 
 // runParameters returns the parameters of the tasks' runs by ID, as far as the runs are kept.
@@ -233,7 +247,7 @@ type problemGroup struct {
 // Troubled returns the tasks that are not serving, grouped by reason. It leaves out tasks without a known
 // reason, and reasons that the page has already given. It limits the number of reasons.
 func (j *jobPage) Troubled() (all []problemGroup) {
-	for _, t := range j.Tasks {
+	for _, t := range j.Tasks.Listed {
 		reason := notServingReason(t)
 		if t.Ready || t.Stopping != "" || reason == "" || j.IsShown(reason) {
 			continue

@@ -25,6 +25,7 @@ type logsPage struct {
 	Query                             template.URL // these filters
 	Plain                             bool
 	Lines                             []api.JobLogLine
+	End                               listEnd
 	Why                               string       // the reason why there are no lines
 	Part                              *api.RunPart // set if Run belongs to a workflow
 }
@@ -44,6 +45,11 @@ func (s *Server) addLogPages() {
 		if err == nil && j.Spec != nil {
 			p.Processes = j.Spec.ProcessNames()
 		}
+		if isNotFound(err) {
+			if past, _ := v.pastTasksOfJob(1); len(past) > 0 { // agents keep the logs of a removed job for a while
+				err = nil
+			}
+		}
 		if r := v.findRun(v.job(), p.Run); r != nil {
 			p.Part = r.Part
 		}
@@ -52,7 +58,8 @@ func (s *Server) addLogPages() {
 		}
 		o, err := v.logFilter()
 		if err != nil {
-			return "", nil, err
+			p.Why = problemText(err)
+			return "Logs of " + v.job(), p, nil
 		}
 		o.Lines = plainLines
 		if !o.From.IsZero() {
@@ -70,6 +77,7 @@ func (s *Server) addLogPages() {
 			}
 			p.Lines = append(p.Lines, *line)
 		}
+		p.End = cutOff(len(p.Lines) == plainLines, fmt.Sprintf("Only %d lines are shown. Download has all.", plainLines))
 		if !slices.ContainsFunc(p.Lines, func(l api.JobLogLine) bool { return l.Note == "" }) {
 			p.Why = v.emptyLogReason(o)
 		}
@@ -83,7 +91,7 @@ func (s *Server) addLogPages() {
 // logFilter returns the filters in the page's address.
 func (v *visit) logFilter() (o client.JobLogOptions, err error) {
 	o.Grep, o.Stream, o.Process = v.query("grep"), v.query("stream"), v.query("process")
-	for _, text := range strings.FieldsFunc(v.query("instance"), func(r rune) bool { return r == ',' || r == ' ' }) {
+	for _, text := range splitList(v.query("instance")) {
 		n, err := strconv.Atoi(text)
 		if err != nil {
 			return o, &api.Problem{
@@ -94,12 +102,13 @@ func (v *visit) logFilter() (o client.JobLogOptions, err error) {
 		}
 		o.Instances = append(o.Instances, n)
 	}
-	if run := v.query("run"); run != "" {
-		o.Runs = strings.Split(run, ",")
-	}
+	o.Runs = splitList(v.query("run"))
 	o.From, err = parseQueryTime(v.query("from"))
 	return o, err
 }
+
+// splitList splits at commas and spaces.
+func splitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 // parseQueryTime parses a time in a URL. A time without a zone is in UTC, as the plain page states.
 func parseQueryTime(text string) (time.Time, error) {

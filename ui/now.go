@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ type nowPage struct {
 	Counts      []api.ImpactCount
 	Omitted     int // impacts that are counted, but not listed
 	Jobs        int
-	Deploying   []api.Job
+	Deploying   list[api.Job]
 	Pending     []api.JobPending
 	Barred      []api.Agent // agents that get no new tasks, although they are not held
 	Held        holdCounts  // frozen and drained agents
@@ -24,8 +25,8 @@ type nowPage struct {
 	Quarantines []api.Quarantine
 	Agents      int
 	Leader      *api.Scheduler
-	Down        []api.Scheduler // unreachable schedulers
-	Recent      []api.Deploy    // deploys that ended within the last hour
+	Down        []api.Scheduler  // unreachable schedulers
+	Recent      list[api.Deploy] // deploys that ended within the last hour
 }
 
 // Well reports whether nothing needs attention.
@@ -42,6 +43,15 @@ func (n *nowPage) setImpacts(s *api.Summary) {
 	for _, count := range s.Jobs {
 		n.Jobs += count
 	}
+}
+
+// ImpactsEnd returns the end of the list of impacts.
+func (n *nowPage) ImpactsEnd() listEnd {
+	end := leftOut(n.Omitted, "more problem", "more problems", "")
+	if n.Omitted > 0 {
+		end.Links = []nextStep{{"All that need attention", jobsPath(n.Team, stateAttention)}}
+	}
+	return end
 }
 
 // Unlisted returns the jobs with pending tasks that are not listed as outages.
@@ -115,15 +125,28 @@ func (n *nowPage) loadPending(v *visit) error {
 	return err
 }
 
-func (n *nowPage) loadDeploys(v *visit) error {
-	deploying, err := v.Jobs(v.ctx(), client.JobFilter{Team: n.Team, State: "deploying", Workflow: "none", Limit: 50})
+// deploysPerPage is the length of each list of deploys on the page.
+const deploysPerPage = 25
+
+func (n *nowPage) loadDeploys(v *visit) (err error) {
+	deploying := v.jobReader(client.JobFilter{Team: n.Team, State: "deploying", Workflow: "none"})
+	n.Deploying, err = readPage(v, "deploying", deploysPerPage, deploying)
 	if err != nil {
 		return err
 	}
-	n.Deploying = deploying.Items
-	lastHour := api.HistoryFilter{Team: n.Team, From: v.ui.Now().Add(-time.Hour), Workflow: "none", Limit: 20}
-	if recent, err := optional(v, v.PastDeploys, lastHour); err == nil { // there may be no history
-		n.Recent = recent.Items
+	ctx, cancel := context.WithTimeout(v.ctx(), optionalTimeout)
+	defer cancel()
+	n.Recent, err = readPage(v, "deployed", deploysPerPage, func(cursor string, limit int) (*api.Page[api.Deploy], error) {
+		page, err := v.PastDeploys(ctx, api.HistoryFilter{
+			Team: n.Team, From: v.ui.Now().Add(-time.Hour), Workflow: "none", Cursor: cursor, Limit: limit,
+		})
+		if err != nil {
+			return endWithoutHistory[api.Deploy](err)
+		}
+		return withoutExtent(page, nil)
+	})
+	if err != nil { // the person on call needs the rest of the page
+		n.Recent.lacksHistory(problemText(err))
 	}
 	return nil
 }

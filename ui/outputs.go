@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -20,6 +22,13 @@ type outputsPage struct {
 	Source string // address of the file's content
 	Kind   string // image, video, audio, text, or "" if it can only be downloaded
 	Text   string
+}
+
+// TextEnd says how much of the file Text is.
+func (p *outputsPage) TextEnd() listEnd {
+	shown, size := api.Bytes(len(p.Text)), api.Bytes(p.Shown.Size)
+	return cutOff(size > maxFileBytesShown,
+		fmt.Sprintf("These are the first %s of %s. Download has all.", formatBytes(shown), formatBytes(size)))
 }
 
 // mediaKinds maps file extensions to the kind of element that shows them. The API serves them with a content type that
@@ -65,18 +74,25 @@ func (s *Server) addOutputPages() {
 	})
 }
 
-// previewText returns the beginning of an output, or "" if it is not text.
+// previewText returns the first lines of an output, or "" if it is not text.
 func (v *visit) previewText(task, name string) (string, error) {
 	file, err := v.ReadOutput(v.ctx(), task, name)
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxFileBytesShown))
+	text, err := io.ReadAll(io.LimitReader(file, maxFileBytesShown+1))
 	if err != nil {
 		return "", err
 	}
-	return asText(text, len(text) == maxFileBytesShown), nil
+	if len(text) <= maxFileBytesShown {
+		return asText(text, false), nil
+	}
+	text = text[:maxFileBytesShown]
+	if end := bytes.LastIndexByte(text, '\n'); end > 0 {
+		text = text[:end+1]
+	}
+	return asText(text, true), nil
 }
 
 // asText returns the start of a file if it is text, and "" if it is binary. If the file was truncated, its last

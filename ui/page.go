@@ -25,7 +25,7 @@ type templates map[string]func() *template.Template
 func newTemplates(s *Server) templates {
 	base := sync.OnceValue(func() *template.Template {
 		return template.Must(template.New("").Funcs(s.templateFuncs()).ParseFS(templateFiles, "templates/layout.html",
-			"templates/shared.html"))
+			"templates/shared.html", "templates/lists.html"))
 	})
 	t := templates{}
 	files, _ := fs.Glob(templateFiles, "templates/*.html") // fails only for a malformed pattern

@@ -1,11 +1,13 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -75,9 +77,10 @@ type teamTotals struct {
 	Problem          string
 }
 
+// loadTeamTotals returns the usage of the page's team, or only that of its job.
 func (v *visit) loadTeamTotals() (*teamTotals, error) {
 	periods, from := v.periods("month")
-	totals, err := v.UsageTotals(v.ctx(), client.TotalsFilter{Team: v.arg("team"), From: from})
+	totals, err := v.UsageTotals(v.ctx(), client.TotalsFilter{Team: v.arg("team"), Job: v.job(), From: from})
 	if err != nil {
 		return &teamTotals{Periods: periods, Problem: problemText(err)}, err
 	}
@@ -90,8 +93,8 @@ func (t *teamTotals) Gaps() string { return usagereport.Gaps(t.Period, time.UTC)
 // Cells returns the figures of a row.
 func (*teamTotals) Cells(row api.UsageTotal) []string { return usagereport.Cells(row) }
 
-// loadTeamCSV is stricter than the team's page, because a file shows neither which period was chosen nor a problem.
-func (v *visit) loadTeamCSV() (*teamTotals, error) {
+// loadUsageCSV is stricter than a page, because a file shows neither which period was chosen nor a problem.
+func (v *visit) loadUsageCSV() (*teamTotals, error) {
 	totals, err := v.loadTeamTotals()
 	if err != nil {
 		return nil, err
@@ -101,24 +104,30 @@ func (v *visit) loadTeamCSV() (*teamTotals, error) {
 		return nil, &api.Problem{Status: http.StatusUnprocessableEntity, Title: "There is no such period",
 			Detail: fmt.Sprintf("%q is not a period: choose hour, day, week or month", name)}
 	}
-	if len(totals.Items) == 0 { // the team may be unknown, or hidden from the user
+	if len(totals.Items) > 0 {
+		return totals, nil
+	}
+	// The team or the job may be unknown, or hidden from the user.
+	if v.job() != "" {
+		_, err = v.Job(v.ctx(), v.job())
+	} else {
 		_, err = v.Quota(v.ctx(), v.arg("team"))
 	}
 	return totals, err
 }
 
-func (s *Server) serveTeamCSV(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveUsageCSV(w http.ResponseWriter, r *http.Request) {
 	var totals *teamTotals
 	v, err := s.newVisit(r)
 	if err == nil {
-		totals, err = v.loadTeamCSV()
+		totals, err = v.loadUsageCSV()
 	}
 	if err != nil {
 		s.fail(w, r, err)
 		return
 	}
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-	w.Header().Set("Content-Disposition",
-		fmt.Sprintf(`attachment; filename="usage-%s.csv"`, escapeSegment(v.arg("team"))))
+	name := strings.ReplaceAll(cmp.Or(v.job(), v.arg("team")), "/", "-")
+	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="usage-%s.csv"`, escapeSegment(name)))
 	_ = usagereport.WriteCSV(w, totals.UsageTotals) // the browser has disconnected
 }

@@ -8,8 +8,8 @@ import (
 
 func (s *Server) addPoolPages() {
 	s.addPage("/ui/pools", "pools", func(v *visit) (string, any, error) {
-		page, err := v.Pools(v.ctx())
-		return "Pools", page, err
+		all, err := readAll(func(string, int) (*api.Page[api.Pool], error) { return v.Pools(v.ctx()) })
+		return "Pools", all, err
 	})
 }
 

@@ -26,7 +26,8 @@ func TestCauses_FoldOnlyRepetitions(t *testing.T) {
 }
 
 func TestJobPage_CountsInstancesOnceDuringADeploy(t *testing.T) {
-	j := &jobPage{Tasks: []api.Task{{Instance: new(0)}, {Instance: new(1)}, {Instance: new(0), Stopping: "replaced"}}}
+	j := &jobPage{}
+	j.Tasks.Listed = []api.Task{{Instance: new(0)}, {Instance: new(1)}, {Instance: new(0), Stopping: "replaced"}}
 	require.Equal(t, 2, j.InstanceCount())
 	require.Equal(t, 1, j.StoppingCount())
 }

@@ -27,8 +27,8 @@ func loadJobSource(v *visit) jobSource {
 
 func (s *Server) addRepositoryPages() {
 	s.addPage("/ui/repositories", "repositories", func(v *visit) (string, any, error) {
-		page, err := v.Repositories(v.ctx())
-		return "Repositories", page, err
+		all, err := readAll(func(string, int) (*api.Page[api.Repository], error) { return v.Repositories(v.ctx()) })
+		return "Repositories", all, err
 	})
 	s.addPage(repositoryRoute, "repository", func(v *visit) (string, any, error) {
 		r, err := v.Repository(v.ctx(), v.arg("repository"))

@@ -110,8 +110,7 @@ func (v *visit) tail(ctx context.Context, task, stream string) (lines []string, 
 // filePage shows a directory or file in a task's sandbox.
 type filePage struct {
 	Task, Path, Up string
-	Files          []api.File
-	Incomplete     string // why Files lacks some
+	Files          list[api.File]
 	Text           string
 	Shown, Size    int64
 }
@@ -161,19 +160,23 @@ func (s *Server) addTaskPages() {
 	})
 	s.addPage(taskRoute+"/files", "files", func(v *visit) (string, any, error) {
 		p := &filePage{Task: v.arg("task"), Path: v.query("path")}
-		if p.Path != "" {
-			p.Up = strings.Trim(path.Dir(p.Path), "./")
-		}
-		list, err := v.AvailableFiles(v.ctx(), p.Task, p.Path)
-		if err != nil {
-			return "", nil, err
-		}
-		p.Files, p.Incomplete = list.Items, list.Incomplete
-		return "Files of " + p.Task, p, nil
+		p.Up = parentDirectory(p.Path)
+		var err error
+		p.Files.Listed, err = readAll(func(string, int) (*api.Page[api.File], error) {
+			files, err := v.AvailableFiles(v.ctx(), p.Task, p.Path)
+			if err != nil {
+				return nil, err
+			}
+			if files.Incomplete != "" {
+				p.Files.Missing = []string{"This list is incomplete: " + files.Incomplete}
+			}
+			return &files.Page, nil
+		})
+		return "Files of " + p.Task, p, err
 	})
 	s.addPage(taskRoute+"/file", "file", func(v *visit) (string, any, error) {
 		p := &filePage{Task: v.arg("task"), Path: v.query("path")}
-		p.Up = strings.Trim(path.Dir(p.Path), "./")
+		p.Up = parentDirectory(p.Path)
 		c, err := v.ReadFile(v.ctx(), p.Task, p.Path, -maxFileBytesShown, -1)
 		if err != nil {
 			return "", nil, err
@@ -182,6 +185,11 @@ func (s *Server) addTaskPages() {
 		return p.Path, p, nil
 	})
 	s.router.HandleFunc(taskRoute+"/download", s.download).Methods(http.MethodGet)
+}
+
+// parentDirectory returns the directory of a path in a sandbox; "" is the sandbox itself.
+func parentDirectory(file string) string {
+	return strings.TrimPrefix(path.Dir(path.Clean("/"+file)), "/")
 }
 
 // taskOrPast returns a live task, or else one from history.

@@ -94,5 +94,5 @@ func (s *Server) addTeamPages() {
 		}
 		return "Team " + p.Team, p, nil
 	})
-	s.router.HandleFunc(teamRoute+"/usage.csv", s.serveTeamCSV).Methods(http.MethodGet)
+	s.router.HandleFunc(teamRoute+"/usage.csv", s.serveUsageCSV).Methods(http.MethodGet)
 }

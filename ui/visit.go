@@ -202,11 +202,22 @@ func sentence(text string) string {
 	return string(unicode.ToUpper(first)) + strings.TrimSuffix(text[size:], ".") + "."
 }
 
-// PathWith returns the current page's address with one query parameter changed.
+// PathWith returns the current page's address with one query parameter changed, or removed if value is "".
 func (v *visit) PathWith(name, value string) string {
 	q := v.r.URL.Query()
 	q.Set(name, value)
-	return v.r.URL.EscapedPath() + "?" + q.Encode()
+	if value == "" {
+		q.Del(name)
+	}
+	return strings.TrimSuffix(v.r.URL.EscapedPath()+"?"+q.Encode(), "?")
+}
+
+// Address returns the address of the current page, or of the start page if it is the response to a form.
+func (v *visit) Address() string {
+	if v.r.Method != http.MethodGet {
+		return "/ui"
+	}
+	return v.r.URL.RequestURI()
 }
 
 // Within reports whether the current page belongs to a section of the site.

@@ -1,13 +1,12 @@
 package ui
 
 import (
-	"cmp"
-	"errors"
-	"net/http"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/rungrid"
 )
 
 const (
@@ -18,23 +17,21 @@ const (
 	maxGridRows = 100
 )
 
-// workflowGrid shows the latest runs of a workflow: a column for each, and a row for each task.
+// workflowGrid shows the latest runs of a workflow: a column for each date, and a row for each task.
 type workflowGrid struct {
-	Runs    []gridColumn // by interval, the newest last
+	Columns list[gridColumn] // the newest last
 	Rows    []gridRow
-	More    int    // number of omitted tasks; those that succeeded in all runs are omitted first
-	Problem string // why the runs are not known
+	More    int // number of omitted tasks; those that succeeded in all runs are omitted first
 }
 
-// gridColumn is a run.
+// gridColumn is a date with the run that counts, or stands for the dates between two others.
 type gridColumn struct {
-	*api.WorkflowRun
-	Path      string
-	Label     string // see runLabel
-	Zone      string // of Day and Hour
-	HasRerun  bool   // a later column continues it
-	Day, Hour string // column heading; each is empty where it would be redundant
-	Tall      int    // height of the bar that shows how long it took, in pixels
+	*api.WorkflowRun        // nil if it stands for dates between
+	Path             string // of the run
+	Label            string // see runLabel
+	Zone             string // of Day and Hour
+	Day, Hour        string // column heading; each is empty where it would be redundant
+	Tall             int    // height of the bar that shows how long it took, in pixels
 }
 
 // Top returns where the bar begins.
@@ -45,8 +42,10 @@ func (*workflowGrid) States() []string { return taskStates }
 
 // Zones returns the time zones of the columns: several if the schedule's has changed.
 func (g *workflowGrid) Zones() (zones []string) {
-	for _, c := range g.Runs {
-		zones = append(zones, c.Zone)
+	for _, c := range g.Columns.Listed {
+		if c.WorkflowRun != nil {
+			zones = append(zones, c.Zone)
+		}
 	}
 	return slices.Compact(zones)
 }
@@ -58,56 +57,74 @@ type gridRow struct {
 }
 
 // loadWorkflowGrid loads the latest runs of the page's workflow.
-func (v *visit) loadWorkflowGrid(spec *api.Spec) (*workflowGrid, error) {
-	page, err := v.WorkflowRuns(v.ctx(), v.job(), "", max(2, min(maxGridRuns, maxGridCells/max(1, len(spec.Tasks)))))
-	if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusServiceUnavailable {
-		return &workflowGrid{Problem: p.Detail}, nil // history is unavailable; the rest of the page does not need it
-	} else if err != nil {
+func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
+	runs, err := v.readGridRuns(j, max(2, min(maxGridRuns, maxGridCells/max(1, len(j.Spec.Tasks)))))
+	if err != nil {
 		return nil, err
 	}
-	runs := page.Items
-	slices.SortStableFunc(runs, func(a, b api.WorkflowRun) int {
-		return cmp.Or(a.DueAt().Compare(b.DueAt()), a.CreatedAt.Compare(b.CreatedAt))
-	})
-	g := &workflowGrid{Runs: gridColumns(runs, zoneOf(spec), v.ui.Now())}
-	g.addRows(runs)
+	dates, end := runs.columns()
+	var columns []gridColumn
+	for i, date := range dates {
+		if i > 0 {
+			columns = append(columns, columnsBetween(dates[i-1], date, runs.isSettled)...)
+		}
+		c := gridColumn{WorkflowRun: runs.tasksOf(date.Run), Path: pathOf("ui/jobs", j.Job, "runs", date.Run.ID),
+			Label: runLabel(date.Run)}
+		if date.Runs > 1 {
+			c.Label += fmt.Sprintf(" (the one that counts, of %d runs)", date.Runs)
+		}
+		columns = append(columns, c)
+	}
+	addHeadings(columns, zoneOf(j.Spec), v.ui.Now())
+	g := &workflowGrid{Columns: list[gridColumn]{columns, end}}
+	g.addRows()
 	return g, nil
+}
+
+// columnsBetween returns a column that stands for the dates between two others, if there are any.
+func columnsBetween(earlier, later rungrid.Column, isSettled bool) []gridColumn {
+	between, ok := rungrid.Between(earlier, later)
+	switch {
+	case ok && isSettled && !earlier.IsOlder:
+		return []gridColumn{{Day: "no run", Label: "No run covers " + between.Describe()}}
+	case ok:
+		return []gridColumn{{Day: "…", Label: "Not shown: " + between.Describe()}}
+	case earlier.IsOlder && earlier.Run.Interval == nil:
+		return []gridColumn{{Day: "…", Label: "Other runs are not shown"}}
+	}
+	return nil
 }
 
 // maxBarHeight is the height of the bar of the run that took longest.
 const maxBarHeight = 40
 
-func gridColumns(runs []api.WorkflowRun, zone *time.Location, now time.Time) []gridColumn {
-	all, longest := make([]gridColumn, len(runs)), time.Millisecond
-	for i := range runs {
-		longest = max(longest, runDuration(&runs[i].Run, now))
-	}
-	day, daily := "", true
-	for i := range runs {
-		r := &runs[i]
-		at := r.CreatedAt.In(zone)
-		if r.Interval != nil {
-			at = r.Interval.Start.In(r.Interval.Location())
+// addHeadings sets the times and the bars of the columns that have a run.
+func addHeadings(all []gridColumn, zone *time.Location, now time.Time) {
+	var columns []*gridColumn
+	longest, isDaily := time.Millisecond, true
+	for i, c := range all {
+		if c.WorkflowRun == nil {
+			continue
 		}
-		if r.Interval == nil || r.Interval.End.Sub(r.Interval.Start) < 20*time.Hour {
-			daily = false
-		}
-		all[i] = gridColumn{WorkflowRun: r, Path: pathOf("ui/jobs", r.Job, "runs", r.ID), Label: runLabel(r.Run),
-			Zone:     at.Location().String(),
-			HasRerun: slices.ContainsFunc(runs, func(other api.WorkflowRun) bool { return other.RerunOf == r.ID }),
-			Day:      at.Format("2 Jan"), Hour: at.Format("15:04"),
-			Tall: max(2, int(maxBarHeight*runDuration(&r.Run, now)/longest))}
+		columns = append(columns, &all[i])
+		longest = max(longest, runDuration(&c.Run, now))
+		isDaily = isDaily && c.Interval != nil && c.Interval.End.Sub(c.Interval.Start) >= 20*time.Hour
 	}
-	for i := range all {
-		if daily {
-			all[i].Hour = ""
-		} else if all[i].Day == day {
-			all[i].Day = ""
-		} else {
-			day = all[i].Day
+	previousDay := ""
+	for _, c := range columns {
+		at := c.CreatedAt.In(zone)
+		if c.Interval != nil {
+			at = c.Interval.Start.In(c.Interval.Location())
+		}
+		c.Zone = at.Location().String()
+		c.Tall = max(2, int(maxBarHeight*runDuration(&c.Run, now)/longest))
+		if !isDaily {
+			c.Hour = at.Format("15:04")
+		}
+		if day := at.Format("2 Jan"); isDaily || day != previousDay {
+			c.Day, previousDay = day, day
 		}
 	}
-	return all
 }
 
 // runDuration returns how long a run has taken.
@@ -123,9 +140,13 @@ func runDuration(r *api.Run, now time.Time) time.Duration {
 
 // addRows adds a row for each task: first those of the newest run, in its order, then those that only earlier ones
 // have.
-func (g *workflowGrid) addRows(runs []api.WorkflowRun) {
+func (g *workflowGrid) addRows() {
+	runs := g.Columns.Listed
 	rows, at := []gridRow{}, map[string]int{}
 	for i := range slices.Backward(runs) {
+		if runs[i].WorkflowRun == nil {
+			continue
+		}
 		for t := range runs[i].Tasks {
 			task := &runs[i].Tasks[t]
 			row, ok := at[task.Name]

@@ -9,8 +9,8 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-// A job's page lists up to maxGaps gaps and maxDownstream workflows.
-const maxGaps, maxDownstream = 10, 100
+// maxGaps is how many gaps the page of a workflow lists.
+const maxGaps = 10
 
 // workflowOverview holds the workflow sections of a job's page other than the grid.
 type workflowOverview struct {
@@ -19,7 +19,7 @@ type workflowOverview struct {
 	OlderGaps   int
 	Upstream    []api.Job
 	Unavailable int // upstream jobs that are gone, or hidden from the visitor
-	Downstream  api.Page[api.Job]
+	Downstream  list[api.Job]
 }
 
 // gap is an api.Gap with the path of the backfill form that fills it.
@@ -32,22 +32,22 @@ func loadWorkflowOverview(v *visit, j *api.Job) (o workflowOverview, err error) 
 	if j.Kind == api.KindService {
 		return o, nil
 	}
-	downstream, err := v.Jobs(v.ctx(), client.JobFilter{Kind: api.KindWorkflow, After: j.Job, Limit: maxDownstream})
+	downstream := v.jobReader(client.JobFilter{Kind: api.KindWorkflow, After: j.Job})
+	o.Downstream, err = readPage(v, "downstream", rowsPerPage, downstream)
 	if err != nil {
 		return o, err
 	}
-	o.Downstream = *downstream
 	if j.Kind != api.KindWorkflow {
 		return o, nil
 	}
 	o.Graph, o.Upstream = definitionGraph(j.Spec), upstreamJobs(v, j.Spec)
 	o.Unavailable = len(j.Spec.After) - len(o.Upstream)
-	gaps, err := v.Gaps(v.ctx(), j.Job)
+	gaps, err := readAll(func(string, int) (*api.Page[api.Gap], error) { return v.Gaps(v.ctx(), j.Job) })
 	if err != nil {
 		return o, err
 	}
-	o.OlderGaps = max(0, len(gaps.Items)-maxGaps)
-	for _, g := range gaps.Items[o.OlderGaps:] {
+	o.OlderGaps = max(0, len(gaps)-maxGaps)
+	for _, g := range gaps[o.OlderGaps:] {
 		zone := g.Location()
 		query := url.Values{
 			"start": {g.Start.In(zone).Format(time.RFC3339)}, "end": {g.End.In(zone).Format(time.RFC3339)},
@@ -60,10 +60,8 @@ func loadWorkflowOverview(v *visit, j *api.Job) (o workflowOverview, err error) 
 // upstreamJobs returns the jobs that a workflow waits for, as far as the visitor may see them.
 func upstreamJobs(v *visit, workflow *api.Spec) (jobs []api.Job) {
 	for _, a := range workflow.After {
-		team, stage, name := api.JobKey(a.Job).Split() // validated by the deploy
-		// A list omits a hidden job, whereas reading it would be audited as a denied request.
-		if page, err := v.Jobs(v.ctx(), client.JobFilter{Team: team, Stage: stage, Name: name}); err == nil {
-			jobs = append(jobs, page.Items...)
+		if j, ok := v.listedJob(a.Job, false); ok {
+			jobs = append(jobs, j)
 		}
 	}
 	return jobs

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/ui/timeline"
 )
 
@@ -100,7 +101,7 @@ func (v *visit) loadRunDetails(p *workflowRunPage) {
 // applyFilters applies the filters.
 func (p *workflowRunPage) applyFilters() {
 	for _, r := range p.Time.Rows {
-		if (p.Only == "" || p.Only == r.State) && strings.Contains(r.Name, p.Name) {
+		if (p.Only == "" || p.Only == r.State) && match.Text(p.Name, r.Name) {
 			p.Rows = append(p.Rows, r)
 		}
 	}

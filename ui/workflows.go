@@ -21,13 +21,12 @@ const itemsPerPage = 50
 // workflowTaskPage shows a task of a workflow in one of its runs.
 type workflowTaskPage struct {
 	*api.TaskProgress
-	Flow       *workflowRunPage
-	Spans      []phaseSpan                 // its phases in the run
-	Upstream   []api.TaskProgress          // its direct upstream tasks
-	ItemPage   *api.Page[api.ItemProgress] // nil unless it is mapped
-	ItemsError string                      // why its items cannot be listed
-	Output     []streamTail
-	Problem    *problem // nil unless it has failed
+	Flow     *workflowRunPage
+	Spans    []phaseSpan            // its phases in the run
+	Upstream []api.TaskProgress     // its direct upstream tasks
+	ItemList list[api.ItemProgress] // empty unless it is mapped
+	Output   []streamTail
+	Problem  *problem // nil unless it has failed
 	*causes
 }
 
@@ -76,11 +75,13 @@ func (v *visit) loadWorkflowTask(r *api.Run) (*workflowTaskPage, error) {
 	}
 	if def := runView.spec.Tasks[name]; t.Items != nil || def != nil && def.Each != nil {
 		var err error
-		filter := client.ItemFilter{Cursor: v.query("cursor"), Limit: itemsPerPage}
-		p.ItemPage, err = v.TaskItems(v.ctx(), runView.Job, cmp.Or(t.Earlier, runView.ID), name,
-			filter)
+		p.ItemList, err = readPage(v, "cursor", itemsPerPage,
+			func(cursor string, limit int) (*api.Page[api.ItemProgress], error) {
+				filter := client.ItemFilter{Cursor: cursor, Limit: limit}
+				return v.TaskItems(v.ctx(), runView.Job, cmp.Or(t.Earlier, runView.ID), name, filter)
+			})
 		if err != nil {
-			p.ItemsError = sentence(problemText(err))
+			p.ItemList.Missing = []string{sentence(problemText(err))}
 		}
 		return p, nil // each item has its own output
 	}

@@ -28,6 +28,7 @@ let height = 18;
 let reading = new AbortController();
 let drawn = false;
 let stopped = false; // before the end of the log
+let rejected = false; // the filters are not valid
 let first = 0; // the first line that is drawn
 let placed = 0; // where draw has scrolled to
 let top = { index: 0, into: 0 }; // the first visible line, and how many pixels of it are above
@@ -202,9 +203,9 @@ function isNew(line) {
 /** Shows why there are no lines, until there are some. */
 async function explain() {
   const { signal } = reading;
-  if (places.size > 0) return;
+  if (places.size > 0 || rejected) return;
   const response = await fetch(`${within('jobs')}/${view.dataset.job}/logs/why?${queryOf(filters)}`, { signal }).catch(() => undefined);
-  if (!response?.ok || places.size > 0) return;
+  if (!response?.ok || places.size > 0 || rejected) return;
   why.textContent = await response.text();
   why.hidden = places.size > 0 || signal.aborted;
 }
@@ -212,6 +213,11 @@ async function explain() {
 /** Returns the log query: it resumes after the last line read, or else starts as the filters specify. */
 function request() {
   const query = queryOf(filters);
+  for (const name of ['instance', 'run']) {
+    const items = query.get(name)?.split(/[\s,]+/).filter(Boolean) ?? [];
+    if (items.length > 0) query.set(name, items.join(','));
+    else query.delete(name);
+  }
   query.set('follow', 'true');
   query.set('patience', '300ms'); // add() puts late lines in their place
   if (places.size > 0) {
@@ -221,6 +227,28 @@ function request() {
     query.set('lines', String(atFirst));
   }
   return query;
+}
+
+/** Says that the page may lack earlier lines, or returns '' if it has all. */
+function lackedLines() {
+  const limit = queryOf(filters).has('from') ? kept : atFirst;
+  if (lines.length < limit) return '';
+  return `The last ${lines.length.toLocaleString()} lines. For earlier ones, choose a time, or download all.`;
+}
+
+/**
+ * Shows why the log cannot be read: beside a filter, if that is the cause.
+ * @param {{detail?: string, errors?: {location?: string}[]}} problem
+ */
+function showProblem({ detail, errors }) {
+  const name = errors?.[0]?.location?.replace(/^query\.|\[.*/g, '') ?? '';
+  const field = filters.elements.namedItem(name);
+  rejected = field instanceof HTMLElement;
+  state.textContent = rejected ? '' : detail ?? '';
+  if (!(field instanceof HTMLElement)) return;
+  const textContent = name === 'instance' ? 'Write numbers, separated by commas.' : 'This filter is not valid.';
+  field.after(Object.assign(document.createElement('span'), { className: 'filter-error', role: 'alert', textContent }));
+  why.hidden = true;
 }
 
 /**
@@ -236,7 +264,7 @@ async function read({ signal, heard }, changed) {
     const response = await fetch(`${within('api/v1/jobs')}/${view.dataset.job}/log`, { method: 'POST', body: request(), signal: end.signal });
     if (response.status === 401) location.reload(); // to sign in
     if (!response.ok || !response.body) {
-      state.textContent = (await response.json().catch(() => ({}))).detail ?? response.statusText;
+      showProblem(await response.json().catch(() => ({ detail: response.statusText })));
       return response.status < 500 && response.status !== 429;
     }
     heard(3000);
@@ -256,9 +284,9 @@ async function read({ signal, heard }, changed) {
         return true;
       }
       if (lines.length > kept) lines.splice(0, lines.length - kept);
-      state.textContent = `${lines.length.toLocaleString()} lines`;
+      state.textContent = lackedLines() || `${lines.length.toLocaleString()} lines`;
     }
-    state.textContent = 'All tasks have ended.';
+    state.textContent = `All tasks have ended. ${lackedLines()}`.trim();
     explain();
     return true;
   } catch (error) {
@@ -278,6 +306,8 @@ function begin() {
   notes.clear();
   since = '';
   stopped = false;
+  rejected = false;
+  filters.querySelector('.filter-error')?.remove();
   const query = queryOf(filters);
   history.replaceState(null, '', location.pathname + (String(query) && '?' + query));
   download.search = String(query);

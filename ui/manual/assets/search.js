@@ -113,6 +113,7 @@ async function search() {
   const count = `${found.length || "No"} ${found.length === 1 ? "result" : "results"}`;
   results.replaceChildren(
     element("h1", sections ? count : "The search index could not be loaded"),
+    found.length > maxResults ? element("p", `These are the best ${maxResults}. Add words to find the others.`) : "",
     ...found.slice(0, maxResults).flatMap(({ section }) => describe(section, [...patterns, ...translated])),
   );
   results.hidden = patterns.length === 0;
@@ -125,6 +126,9 @@ input.form?.addEventListener("submit", (event) => {
   search().then(() => results.querySelector("a")?.focus());
 });
 results.addEventListener("click", ({ target }) => {
+  if (target instanceof HTMLAnchorElement) { // so that Back returns to the results
+    history.replaceState(null, "", `?${new URLSearchParams({ q: input.value })}`);
+  }
   results.hidden = target instanceof HTMLAnchorElement && target.pathname === location.pathname;
 });
 addEventListener("keydown", (event) => {
