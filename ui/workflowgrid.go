@@ -21,7 +21,9 @@ const (
 type workflowGrid struct {
 	Columns list[gridColumn] // the newest last
 	Rows    []gridRow
-	More    int // number of omitted tasks; those that succeeded in all runs are omitted first
+	// Troubled links to the columns that need attention, since the window may be too narrow for all.
+	Troubled []nextStep
+	More     int // number of omitted tasks; those that succeeded in all runs are omitted first
 }
 
 // gridColumn is a date with the run that counts, or stands for the dates between two others.
@@ -64,19 +66,23 @@ func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
 	}
 	dates, end := runs.columns()
 	var columns []gridColumn
+	var troubled []nextStep
 	for i, date := range dates {
 		if i > 0 {
 			columns = append(columns, columnsBetween(dates[i-1], date, runs.isSettled)...)
 		}
 		c := gridColumn{WorkflowRun: runs.tasksOf(date.Run), Path: pathOf("ui/jobs", j.Job, "runs", date.Run.ID),
 			Label: runLabel(date.Run)}
+		if runs.needsAttention[date.Run.ID] {
+			troubled = append(troubled, nextStep{c.Label, c.Path})
+		}
 		if date.Runs > 1 {
 			c.Label += fmt.Sprintf(" (the one that counts, of %d runs)", date.Runs)
 		}
 		columns = append(columns, c)
 	}
 	addHeadings(columns, zoneOf(j.Spec), v.ui.Now())
-	g := &workflowGrid{Columns: list[gridColumn]{columns, end}}
+	g := &workflowGrid{Columns: list[gridColumn]{columns, end}, Troubled: troubled}
 	g.addRows()
 	return g, nil
 }

@@ -51,4 +51,5 @@ func TestGrid_HasTheLatestDatesAndEveryFailure(t *testing.T) {
 	}
 	want[2+25-11] = "no run"
 	require.Equal(t, want, columns)
+	require.Regexp(t, `Needs attention</span> <a href="[^"]*/broken">2026-01-01`, text)
 }

@@ -209,3 +209,15 @@ func TestUI_ExplainsEmptyLog(t *testing.T) {
 	b.Open("/ui/jobs/" + job + "/logs")
 	b.Do("wait for the plain page", chromedp.WaitVisible("#log .row"))
 }
+
+func TestUI_LogForgivesFiltersAndAdmitsItsLimit(t *testing.T) {
+	w := e2e.Begin(t)
+	job := w.JobName("count")
+	w.Must("deploy", w.JobFile("count", "job: JOB\nkind: service\ncommand: seq 2100; sleep 600\n"+
+		"resources: {cpus: 0.05, memory: 16MiB}\n"))
+	b := chromium.NewTab(t, w.URL)
+	b.Open("/ui/jobs/" + job + "/logs?instance=0,+2")
+	b.AwaitText("For earlier ones, choose a time")
+	b.Open("/ui/jobs/" + job + "/logs?instance=first")
+	b.AwaitTrue(`document.querySelector('[name=instance] + .filter-error') !== null`)
+}

@@ -65,8 +65,8 @@ tasks:
 	b.AwaitText("Nothing changed: load had already succeeded") // a mark applies to the latest rerun
 	b.AwaitText("repeats " + first.ID)
 	b.Open("/ui/jobs/" + job)
-	require.Equal(t, 2, b.Count(".matrix .whole td a"), "runs in the grid")
-	require.Equal(t, 1, b.Count(`.matrix td a.bad[title^="load"]`), "the task that failed")
+	require.Equal(t, 1, b.Count(".matrix .whole td a"), "a run and its rerun share a column")
+	require.Equal(t, 1, b.Count(`.matrix td a.good[title^="load"]`), "the rerun counts")
 	require.Equal(t, 1, b.Count(".matrix input"), "only the latest run of a chain can be chosen")
 	b.Do("choose the run", chromedp.Click(".matrix input"))
 	b.Click("Run again")
@@ -127,8 +127,9 @@ tasks:
 	b.AwaitText("Runs again in 3 runs: mail. Keeps the results of count.")
 	b.Do("run again", chromedp.Click("main button.primary"))
 	b.AwaitText("3 runs have started.")
-	require.Eventually(t, func() bool { return b.Count(".matrix .whole td a.good") == 6 }, e2e.Timeout,
-		100*time.Millisecond, "the page does not show that they succeed")
+	require.Eventually(t, func() bool { return b.Count(`.matrix .whole td a.good[title*="of 2 runs"]`) == 3 },
+		e2e.Timeout, 100*time.Millisecond, "the page does not show that they succeed")
+	require.Equal(t, 3, b.Count(".matrix .whole td"), "one column for each date")
 }
 
 // Task jobs link to their workflow, and are not in the list of jobs.
