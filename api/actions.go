@@ -8,3 +8,7 @@ type Actions []string
 
 // Has reports whether the operation with this ID is among the actions.
 func (a Actions) Has(operation string) bool { return slices.Contains(a, operation) }
+
+// ActionRollBackTo is the action of a deploy that the operation "roll-back" can return to, with `to`. A deploy's action
+// "roll-back" undoes that deploy.
+const ActionRollBackTo = "roll-back-to"

@@ -179,12 +179,20 @@ type Run struct {
 	Values      map[string]string `json:"values,omitempty"`       // values that the run's task wrote to $PERIGEE_VALUES
 	Interval    *RunInterval      `json:"interval,omitempty"`     // time that a workflow's run covers
 	Part        *RunPart          `json:"part,omitempty"`         // workflow task that the run belongs to
+	// Last of the runs that have repeated this one; absent if there is none, and in responses other than reads.
+	Rerun *LastRerun `json:"rerun,omitempty"`
 	// True when a command of the run succeeded, but its outputs were not uploaded. Nothing repeats it unasked.
 	OutputsLost bool `json:"outputs_lost,omitempty"`
 	// True when the run comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
 	// Operations that the caller may perform on the run now; only in responses to reads.
 	Actions Actions `json:"actions,omitempty"`
+}
+
+// LastRerun is the run that counts instead of an earlier one, which it repeats.
+type LastRerun struct {
+	ID    string `json:"id"`    // ID of the run
+	State string `json:"state"` // state of the run
 }
 
 // Task is one attempt to execute an instance or a run.

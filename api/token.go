@@ -69,7 +69,7 @@ type Caller struct {
 	Claims []CallerClaim `json:"claims,omitempty"`
 	// Stages of the cluster whose jobs are production.
 	ProductionStages []string `json:"production_stages,omitzero"`
-	// Operations that the caller may perform now, of those whose path names no job or other object of a team.
+	// Operations that the caller may perform now, of those that need no existing object of a team.
 	Actions Actions `json:"actions,omitempty"`
 }
 

@@ -49,7 +49,7 @@ type TaskProgress struct {
 	MarkedBy string `json:"marked_by,omitempty"` // who has marked the task as succeeded
 	// values that the task wrote for downstream tasks; absent in lists of runs
 	Values map[string]string `json:"values,omitempty"`
-	// Operations that the caller may perform on the task now; only in responses to reads.
+	// Operations that the caller may perform on the task now; only when a single run is read.
 	Actions Actions `json:"actions,omitempty"`
 }
 

@@ -1,24 +1,20 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 
-	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // bounce replaces every task of a service, on the same spec.
 func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
-	switch {
-	case j.kind() != api.KindService:
-		return Result{}, conflict("%s is a %s job: only services can be bounced", j.rec.Key, j.kind())
-	case j.rec.Paused:
-		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
-	case j.inProgress() != nil:
+	if err := j.allows().Bounce(); errors.Is(err, allow.ErrDeploying) {
 		return Result{}, ds.busyError(j)
-	case j.target().rec.AwaitsBefore():
-		return Result{}, rejectUnprepared(j.target())
+	} else if err != nil {
+		return skipped(j, err)
 	}
 	if number, version := ds.otherVolumes(j); version != 0 {
 		return Result{}, conflict("a bounce would start deploy %d on the volumes of instance %d, which deploy %d has "+
@@ -37,8 +33,8 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 
 // restartInstance replaces the task of one instance. A task that is in backoff starts immediately instead.
 func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Result, *Error) {
-	if j.kind() != api.KindService {
-		return Result{}, conflict("%s is a %s job: only services have instances", j.rec.Key, j.kind())
+	if err := j.allows().RestartInstance(); err != nil {
+		return skipped(j, err)
 	}
 	if j.isPerAgent() && !j.rec.HasInstance(op.Instance) {
 		return Result{}, &Error{Kind: NotFound,
@@ -50,9 +46,6 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 			Detail: fmt.Sprintf("%s has no instance %d: it has %d, numbered from 0",
 				j.rec.Key, op.Instance, j.rec.Instances),
 		}
-	}
-	if j.rec.Paused {
-		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
 	}
 	if op.Unchecked && ds.uncheckPendingStop(j.slot(op.Instance)) {
 		return Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy, Changed: true}, nil
@@ -70,7 +63,7 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 		ds.markForRestart(lost) // or its return would undo the restart
 	}
 	switch {
-	case !t.launched() && t.rec.NotBefore <= ds.now, t.rec.MustRestart:
+	case allow.Restart(t.rec, ds.now) != nil:
 		result.Changed = false // it starts as soon as it may
 		return result, nil
 	case !t.launched():

@@ -2,12 +2,14 @@ package core
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/core/rotation"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -43,26 +45,27 @@ func (ds *deploys) rollBack(j *job, op RollBack, decision record.Rollback, actor
 		return ds.reverseRollout(j, j.rollout, op, actor)
 	}
 	to := j.deploy(decision.To)
-	if to == nil {
+	changesOnlySecrets := to != nil && ds.rotationOf(j).ChangesOnlySecrets(to.rec)
+	verdict := allow.Redeploy(decision, to.record(), func() bool {
+		return !changesOnlySecrets && to.runsLike(j.target()) && j.rollout == nil && !j.isMixed()
+	})
+	switch {
+	case errors.Is(verdict, allow.ErrNoTarget):
 		return Result{}, ds.noRollbackTargetError(j, op.To)
-	}
-	if !j.activeRollout().admissionState().MayReplaceDeploy(op.Supersede) {
+	case !j.activeRollout().admissionState().MayReplaceDeploy(op.Supersede):
 		return Result{}, ds.busyError(j)
-	}
-	if err := rejectUnprepared(to); err != nil {
-		return Result{}, err
-	}
-	isRepeat := decision.Action == record.RollbackRepeats
-	if ds.rotationOf(j).ChangesOnlySecrets(to.rec) {
-		if err := ds.checkSecretsExist(to); err != nil {
-			return Result{}, err
-		}
-	} else if !isRepeat && to.runsLike(j.target()) && j.rollout == nil && !j.isMixed() {
+	case errors.Is(verdict, allow.ErrNoEffect):
 		result := unchanged(j)
 		if to != j.target() {
 			result.Warnings = ds.rotationOf(j).ForRollback(to.rec, ds.rolledOutSecrets(to.class)).Warnings()
 		}
 		return result, nil
+	case verdict != nil:
+		return Result{}, conflictOf(verdict)
+	case changesOnlySecrets:
+		if err := ds.checkSecretsExist(to); err != nil {
+			return Result{}, err
+		}
 	}
 	if err := ds.admission.checkStored(admit.Request{Action: admit.Rollback}, j, to, op.Resolved); err != nil {
 		return Result{}, err
@@ -146,15 +149,15 @@ func (ds *deploys) keepTasksFor(j *job, d *deploy) {
 
 // reverseRollout rolls back a deploy that is in progress or still keeps its old set.
 func (ds *deploys) reverseRollout(j *job, r *jobRollout, op RollBack, actor string) (Result, *Error) {
-	if r.rec.Phase == phaseRollingBack {
+	verdict := allow.Reverse(r.rec, r.fallback().record())
+	if errors.Is(verdict, allow.ErrNoEffect) {
 		ds.recordEndedBy(r.deploy, cmp.Or(r.deploy.rec.EndedBy, actor))
 		result := unchanged(j)
 		result.Deploy = r.deploy.rec.Number
 		return result, nil
 	}
-	if r.fallback() == nil {
-		return Result{}, conflict("deploy %d of %s has no earlier successful deploy to return to: "+
-			"cancel or supersede it", r.deploy.rec.Number, j.rec.Key)
+	if verdict != nil {
+		return Result{}, conflictOf(verdict)
 	}
 	reason := "rolled back by " + actor
 	if op.Message != "" {

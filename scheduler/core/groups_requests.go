@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -196,16 +198,16 @@ func (gs *groups) startGroup(g *deployGroup, units int) {
 // cancelGroup rolls back a group in progress.
 func (gs *groups) cancelGroup(op CancelGroup, actor string) (Result, *Error) {
 	g := gs.deployGroups.byID[op.ID]
-	switch {
-	case g == nil:
+	if g == nil {
 		return Result{}, &Error{
 			Kind: NotFound, Detail: fmt.Sprintf("there is no deploy group %s, or it is no longer kept", op.ID),
 		}
-	case g.rec.State == deployRollingBack:
+	}
+	if err := allow.CancelGroup(g.rec); errors.Is(err, allow.ErrNoEffect) {
 		gs.recordGroupEndedBy(g, cmp.Or(g.rec.EndedBy, actor)) // so that no commit retries it
 		return Result{Group: op.ID}, nil
-	case g.rec.State.Terminal():
-		return Result{}, conflict("deploy group %s has already ended: %s", op.ID, record.StateName(g.rec.State))
+	} else if err != nil {
+		return Result{}, conflictOf(err)
 	}
 	reason := "cancelled by " + actor
 	if op.Reason != "" {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/intent"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -82,7 +81,7 @@ func (js *jobs) removeIfDone(j *job) {
 }
 
 func (js *jobs) pauseJob(j *job, op PauseJob, actor string) (Result, *Error) {
-	if j.rec.Paused && !j.hasTimed(timedPause) {
+	if j.allows().Pause() != nil {
 		result := unchanged(j)
 		if op.Until != 0 {
 			result.Warnings = []string{j.rec.Key + " was already paused without an end, so it stays paused until it is resumed"}
@@ -110,8 +109,8 @@ func (js *jobs) setPaused(j *job, reason string, until int64) {
 }
 
 func (js *jobs) resumeJob(j *job, actor string) (Result, *Error) {
-	if !j.rec.Paused {
-		return unchanged(j), nil
+	if err := j.allows().Resume(); err != nil {
+		return skipped(j, err)
 	}
 	result := js.bumpRevision(j)
 	js.setResumed(j, actor)
@@ -138,12 +137,8 @@ func (js *jobs) setResumed(j *job, actor string) {
 }
 
 func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
-	if j.kind() != api.KindService {
-		return Result{}, conflict("%s is a %s job: only services have instances", j.rec.Key, j.kind())
-	}
-	if j.isPerAgent() {
-		return Result{}, conflict("%s has one instance on each matching agent, and cannot be scaled: "+
-			"change its constraints, pause it, or deploy it with instances in place of per_agent", j.rec.Key)
+	if err := j.allows().Scale(); err != nil {
+		return skipped(j, err)
 	}
 	if err := js.admitInstances(j, admit.Request{Action: admit.Scale, Instances: &op.Instances}); err != nil {
 		return Result{}, err

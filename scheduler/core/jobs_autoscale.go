@@ -44,11 +44,8 @@ func (op ResumeAutoscaling) subject(rq *requests) subject { return rq.jobSubject
 
 func (op ResumeAutoscaling) apply(rq *requests) (Result, *Error) {
 	return rq.withJob(op.Job, op.IfMatch, func(j *job) (Result, *Error) {
-		switch {
-		case j.autoscale() == nil:
-			return Result{}, errNotAutoscaled(j)
-		case !j.hasTimed(timedScale):
-			return unchanged(j), nil
+		if err := j.allows().ResumeAutoscaling(); err != nil {
+			return skipped(j, err)
 		}
 		rq.dropTimed(j, timedScale)
 		rq.emit(&record.Event{Type: "job.reverted", Job: j.rec.Key, Actor: rq.actor, Reason: "autoscaling resumes",
@@ -58,7 +55,7 @@ func (op ResumeAutoscaling) apply(rq *requests) (Result, *Error) {
 }
 
 func errNotAutoscaled(j *job) *Error {
-	return conflict("%s is not autoscaled: add autoscale to its spec", j.rec.Key)
+	return conflictOf(j.allows().Autoscale())
 }
 
 // autoscale returns the settings of the job's current deploy, or nil.

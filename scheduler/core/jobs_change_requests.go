@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -20,8 +21,8 @@ func (s *state) withJob(key string, ifMatch *uint64, fn func(*job) (Result, *Err
 	if err := checkRevision(j, ifMatch); err != nil {
 		return Result{}, err
 	}
-	if j.rec.Removing {
-		return Result{}, conflict("%s is being removed", key)
+	if err := conflictOf(allow.Change(j.rec)); err != nil {
+		return Result{}, err
 	}
 	return fn(j)
 }

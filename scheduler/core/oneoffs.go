@@ -104,7 +104,7 @@ func (o *oneOffs) checkAvailable(v *volume) *Error {
 	rec, t := v.rec, o.userOf(v)
 	switch {
 	case rec.State != volumeReady, rec.UnreachableAt != 0:
-		return conflict("volume %s %s", rec.Id, v.condition())
+		return conflict("volume %s %s", rec.Id, v.rec.Condition())
 	case v.borrower != nil:
 		return conflict("another command runs on volume %s: wait for it, or end it with `perigee job remove %s`",
 			rec.Id, v.borrower.key)
@@ -113,14 +113,6 @@ func (o *oneOffs) checkAvailable(v *volume) *Error {
 	}
 	return conflict("task %s uses volume %s: run the command there with `perigee exec %[1]s`, or pause %[3]s first",
 		t.rec.Id, rec.Id, rec.Job)
-}
-
-// condition returns the state of a volume, as a predicate.
-func (v *volume) condition() string {
-	if v.rec.IsLeaving() && v.rec.UnreachableAt == 0 {
-		return "is being removed"
-	}
-	return cmp.Or(v.rec.Trouble(), "is "+string(v.rec.Status()))
 }
 
 // startVerifications starts the tasks that dismantle has asked for.
@@ -307,7 +299,7 @@ func (o *oneOffs) interruption(j *job) string {
 		t := o.userOf(v) // a command outlasts a restart of its agent
 		isRunning := j.oneOff() == api.OneOffExec && t != nil && t.job == j && t.rec.State == taskRunning
 		if !isRunning && !v.isLendable() {
-			return "volume " + v.rec.Id + " " + v.condition()
+			return "volume " + v.rec.Id + " " + v.rec.Condition()
 		}
 	}
 	return ""

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 )
 
 // PauseJob stops the tasks of a service, and starts no more runs of the job. Runs
@@ -82,11 +82,11 @@ func (op KillTask) subject(rq *requests) subject { return rq.taskSubject(op.Task
 
 func (op KillTask) apply(rq *requests) (Result, *Error) {
 	t := rq.taskByID[op.Task]
-	switch {
-	case t == nil:
+	if t == nil {
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no task %s", op.Task)}
-	case !t.live():
-		return Result{}, conflict("task %s has already ended: %s", op.Task, record.StateName(t.rec.State))
+	}
+	if err := allow.Kill(t.rec); err != nil {
+		return Result{}, conflictOf(err)
 	}
 	reason := "killed by " + rq.actor
 	if op.Reason != "" {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -191,9 +192,8 @@ func (op CancelRun) apply(rq *requests) (Result, *Error) {
 
 // cancelOnRequest cancels a run for a user.
 func (rn *runs) cancelOnRequest(r *run, skipTeardowns bool) (Result, *Error) {
-	if p := r.rec.Parent; r.isProtected() && !skipTeardowns {
-		return Result{}, conflict("run %s is the teardown %s of %s, and stopping it may leave resources behind: "+
-			"`perigee workflow cancel %[3]s/%[4]s --skip-teardowns` stops it anyway", r.rec.Id, p.Task, p.Job, p.Run)
+	if err := allow.CancelRun(r.rec); err != nil && !skipTeardowns {
+		return Result{}, conflictOf(err)
 	}
 	stop := flow.StopCancelled
 	if skipTeardowns && r.workflow != nil {
@@ -211,7 +211,7 @@ func (rn *runs) cancelOnRequest(r *run, skipTeardowns bool) (Result, *Error) {
 func (rq *requests) noUnfinishedRun(j *job, id string) *Error {
 	for _, r := range rq.retention.runs.all {
 		if r.rec.Id == id && r.job == j && !r.gone {
-			return conflict("run %s has already ended: %s", id, record.StateName(r.rec.State))
+			return conflictOf(allow.CancelRun(r.rec))
 		}
 	}
 	return &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no run %s", j.rec.Key, id)}

@@ -111,15 +111,6 @@ func (s *state) recordBefore(run *run) {
 	}
 }
 
-// rejectUnprepared returns an error if no instance may run a deploy's spec.
-func rejectUnprepared(d *deploy) *Error {
-	if !d.rec.AwaitsBefore() {
-		return nil
-	}
-	return conflict("update.before of deploy %d of %s has not succeeded: deploy its spec again",
-		d.rec.Number, d.rec.Job)
-}
-
 // awaitBefore starts a deploy with its update.before. rec is kept for the rollout that follows.
 func (ds *deploys) awaitBefore(j *job, d *deploy, rec *record.Rollout) {
 	d.rec.Before = &record.BeforeRun{State: runWaiting}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/scheduler/core/rollout"
-	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -45,9 +44,8 @@ func (ro *rollouts) steerRollout(r *jobRollout, op SteerDeploy, by string) (chan
 			return changed, nil
 		}
 	}
-	if r.rec.Phase == phaseRollingBack {
-		return false, conflict("deploy %d of %s is already rolling back to deploy %d: "+
-			"wait for it, or supersede it with another deploy (--replace)", number, r.job.rec.Key, r.rec.Back)
+	if err := rollout.CheckSteering(r.rec); err != nil {
+		return false, conflictOf(err)
 	}
 	switch op.Action {
 	case SteerPause:
@@ -92,24 +90,12 @@ func (ro *rollouts) pulse(r *jobRollout) (changed bool) {
 
 // promote skips the remaining conditions of the current deploy step, or of all steps if full is set.
 func (ro *rollouts) promote(r *jobRollout, full bool, by string) (changed bool, err *Error) {
-	switch {
-	case r.rec.IsPaused():
-		return false, conflict("resume deploy %d of %s first: it is %s",
-			r.deploy.rec.Number, r.job.rec.Key, steps.PausedText(r.rec))
-	case r.rec.PromotedFully:
-		return false, nil
-	case r.rec.AwaitsResume:
-		return false, conflict("deploy %d of %s is %s", r.deploy.rec.Number, r.job.rec.Key, steps.AwaitsResume)
-	case full:
+	if hasEffect, err := rollout.CheckPromotion(r.rec, r.step(int(r.job.rec.Instances)), full); !hasEffect {
+		return false, conflictOf(err)
+	}
+	if full {
 		ro.editRollout(r).PromotedFully = true
-	case r.rec.IsBefore():
-		return false, conflict("deploy %d of %s waits for update.before, which cannot be skipped",
-			r.deploy.rec.Number, r.job.rec.Key)
-	case r.rec.StableAt == 0:
-		return false,
-			conflict("deploy %d of %s is still moving instances: promote it when %s is complete, or promote it fully",
-				r.deploy.rec.Number, r.job.rec.Key, r.step(int(r.job.rec.Instances)).Label())
-	default:
+	} else {
 		ro.editRollout(r).Promoted = true
 	}
 	ro.emitDeploy(r.job, r.deploy, "deploy.promoted", by)

@@ -251,8 +251,8 @@ func (rn *runs) bindRuns(j *job, op StartRuns) (bound []binding, bulk int, err *
 
 // startRuns starts the runs that a user requested.
 func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
-	if j.kind() == api.KindService {
-		return Result{}, conflict("%s is a service: only crons, batch jobs and workflows have runs", op.Job)
+	if err := j.allows().HaveRuns(); err != nil {
+		return skipped(j, err)
 	}
 	bound, bulk, err := rn.bindRuns(j, op)
 	if err != nil {
@@ -338,8 +338,8 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 // manualRunState applies a cron's overlap policy to manually started runs. The schedule
 // is not affected.
 func (rn *runs) manualRunState(j *job, n int) (record.RunState, *Error) {
-	if j.rec.Paused {
-		return 0, conflict("%s is paused: resume it first", j.rec.Key)
+	if err := cmp.Or(j.allows().StartWork(), j.allows().Overlap(j.runs.n+n)); err != nil {
+		return 0, conflictOf(err)
 	}
 	if j.kind() == api.KindWorkflow {
 		return runWaiting, nil
@@ -347,10 +347,6 @@ func (rn *runs) manualRunState(j *job, n int) (record.RunState, *Error) {
 	schedule := j.target().class.spec.Schedule
 	if schedule == nil || j.runs.n == 0 && n == 1 || schedule.Overlap == api.OverlapAllow {
 		return runActive, nil
-	}
-	if schedule.Overlap == api.OverlapForbid {
-		return 0, conflict("%s runs only once at a time, since its overlap policy is forbid: "+
-			"wait for the run in progress, and start one at a time", j.rec.Key)
 	}
 	rn.touch(j) // the first may start
 	return runWaiting, nil

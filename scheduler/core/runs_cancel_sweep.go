@@ -28,7 +28,7 @@ const (
 
 // inScope reports whether r is in the scope of a cancellation, regardless of when it was created.
 func inScope(c *record.Cancellation, r *run) bool {
-	if r.isProtected() {
+	if r.rec.IsProtected() {
 		return false
 	}
 	switch c.Scope {

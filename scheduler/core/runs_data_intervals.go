@@ -98,15 +98,14 @@ func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 		case n.Instant == 0 && j.cron == nil:
 			continue
 		case n.Instant == 0 && n.RerunOf != "":
-			return nil, conflict("run %s of %s is older than its schedule, and covers no interval: start a new run",
-				n.RerunOf, j.rec.Key)
+			return nil, conflictOf(j.allows().RerunWithoutInterval(n.RerunOf))
 		case n.Instant == 0:
 			n.Instant = j.cron.Before(rn.wall()/1000 + 1)
 		case n.Instant > rn.wall()/1000:
 			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, j.formatTime(n.Instant))
 		}
-		if other := j.coveringRun(n.Instant); other != "" && other != n.RerunOf {
-			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other, j.rec.Key)
+		if err := j.allows().CoverInterval(n.RerunOf, j.coveringRun(n.Instant)); err != nil {
+			return nil, conflictOf(err)
 		}
 		if chosen[n.Instant] {
 			return nil, conflict("two of these runs of %s cover the interval that ends at %s: "+
@@ -136,13 +135,11 @@ func (j *job) repetitionWarnings(instant int64) []string {
 
 // backfill starts a run for each interval in a range that has had no successful one.
 func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
-	switch {
-	case j.kind() != api.KindWorkflow || j.timeline == nil:
-		return Result{}, conflict("%s is not a scheduled workflow, so there are no intervals to fill", j.rec.Key)
-	case j.cron == nil:
-		return Result{}, conflict("%s has no schedule any more: deploy it with one to fill its intervals", j.rec.Key)
-	case j.rec.Paused && !op.Plan:
-		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
+	if err := j.allows().Backfill(j.timeline != nil); err != nil {
+		return skipped(j, err)
+	}
+	if err := j.allows().StartWork(); err != nil && !op.Plan {
+		return skipped(j, err)
 	}
 	if !op.Plan {
 		fs.runs.decideEnded(j)

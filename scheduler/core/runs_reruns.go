@@ -93,12 +93,9 @@ func (rn *runs) decideRerun(j *job, repeat rungroup.Repeat, n NewRun, last *reco
 	if repeat != rungroup.RepeatNever || !isOwnGroup {
 		return repeat.Decide(n.RerunOf, last)
 	}
-	hasRerun := last.Id != n.RerunOf
-	hasFailedElsewhere := hasRerun && last.Group != n.Group && rungroup.IsUnsuccessful(last)
 	// Retention drops reruns from the chain, but the group remembers that they have replaced the run.
 	mayCount := g.counts(n.Replaces) || g.rec.Partial
-	isRepeated := hasRerun && !hasFailedElsewhere
-	if isRepeated || !mayCount {
+	if rungroup.IsRepeated(n.RerunOf, n.Group, last) || !mayCount {
 		return rungroup.Skip
 	}
 	return rungroup.Replace

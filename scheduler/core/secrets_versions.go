@@ -64,10 +64,7 @@ func (j *job) deployRecords() []*record.Deploy {
 
 // stableRecord returns the record of the last successful deploy, or nil.
 func (j *job) stableRecord() *record.Deploy {
-	if d := j.deploy(j.rec.Stable); d != nil {
-		return d.rec
-	}
-	return nil
+	return j.deploy(j.rec.Stable).record()
 }
 
 func (j *job) rejections() rotation.Rejections { return j.rec.RejectedSecrets }

@@ -12,7 +12,7 @@ import (
 
 // activeStop returns the stop in effect for a kind of work, nil if the work is allowed.
 func (s *state) activeStop(kind api.Work) *record.Stop {
-	if rec := s.stops[kind]; rec != nil && (rec.Until == 0 || s.now < rec.Until) {
+	if rec := s.stops[kind]; rec.IsActive(s.now) {
 		return rec
 	}
 	return nil

@@ -12,12 +12,12 @@ import (
 
 // skipHealth ignores a service's health checks for a while: its instances are ready if they keep running.
 func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error) {
-	if j.kind() != api.KindService {
-		return Result{}, conflict("%s is a %s job: health checks matter only for services", j.rec.Key, j.kind())
+	if err := j.allows().IgnoreHealth(); err != nil {
+		return skipped(j, err)
 	}
 	if op.Until == 0 {
-		if !j.rec.SkipHealth {
-			return unchanged(j), nil
+		if err := j.allows().HeedHealth(); err != nil {
+			return skipped(j, err)
 		}
 		result := js.bumpRevision(j)
 		js.dropTimed(j, timedSkipHealth)

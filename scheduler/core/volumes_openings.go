@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -144,7 +145,7 @@ func (vs *volumes) accept(id string) (Result, *Error) {
 	result := Result{Job: v.rec.Job}
 	for _, each := range v.set.all {
 		unknown := each.rec.Openings.GetUnknown()
-		if unknown == nil || each != v && !v.rec.BelongsWith(each.rec) {
+		if allow.Accept(each.rec) != nil || each != v && !v.rec.BelongsWith(each.rec) {
 			continue
 		}
 		vs.rememberOpening(each, unknown.API())

@@ -1,11 +1,13 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/core/disruption"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
@@ -58,7 +60,7 @@ func (vs *volumes) abandonInstance(op AbandonVolume, actor string) (Result, *Err
 	if v == nil {
 		return Result{}, noSuchVolume(op.ID)
 	}
-	if !v.rec.IsAttached() {
+	if allow.Abandon(v.rec) != nil {
 		return Result{Job: v.rec.Job}, nil
 	}
 	all := v.set.attached(v.rec.Instance)
@@ -91,16 +93,20 @@ func (vs *volumes) reattach(id, host string) (Result, *Error) {
 		return vs.chooseMachine(v, host)
 	case host != "" && host != v.rec.Host && host != v.address().ip():
 		return Result{}, conflict("volume %s is on %s, and has no copy on %s to choose", id, v.rec.Host, host)
-	case v.rec.IsAttached() && len(v.rec.Rivals) > 0:
-		return vs.choose(v), nil
-	case v.rec.IsAttached():
+	}
+	if err := allow.Reattach(v.rec); errors.Is(err, allow.ErrNoEffect) {
 		return Result{Job: v.rec.Job}, nil
+	} else if err != nil {
+		return Result{}, conflictOf(err)
+	}
+	if v.rec.IsAttached() {
+		return vs.choose(v), nil
 	}
 	j, instance := vs.jobByKey[v.rec.Job], v.rec.Instance
 	all := v.withSiblings()
 	for _, each := range all {
-		if each.rec.Status() != api.VolumeOrphaned {
-			return Result{}, conflict("volume %s cannot be reattached: it %s", each.rec.Id, each.condition())
+		if err := allow.Return(each.rec); err != nil {
+			return Result{}, conflictOf(err)
 		}
 	}
 	if obstacle := vs.reattachObstacle(j, all); obstacle != "" {
@@ -207,31 +213,22 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 	if v == nil {
 		return Result{}, noSuchVolume(op.ID)
 	}
-	rec, j := v.rec, vs.jobByKey[v.rec.Job]
-	switch t := vs.userOf(v); {
-	case vs.isNeeded(v, j):
-		return Result{}, conflict("%s needs volume %s: pause, scale down or remove the job first, or run "+
-			"`perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
-	case j.rollbackNeeds(v):
-		return Result{}, conflict("%s needs volume %s again if its deploy is rolled back: wait until the deploy has "+
-			"ended, or run `perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
-	case vs.groupRollbackNeeds(v, j):
-		return Result{}, conflict("%s needs volume %s again if its deploy group is rolled back: wait until the group "+
-			"has ended, or run `perigee volume abandon %s`", rec.Job, rec.Id, rec.Id)
-	case t != nil && t.rec.State == taskUnreachable:
-		return Result{}, conflict("task %s may still use volume %s, and is unreachable: run "+
-			"`perigee volume abandon %s` first", t.rec.Id, rec.Id, rec.Id)
-	case v.borrower != nil && rec.State != volumeRemoving:
-		return Result{}, conflict("a command runs on volume %s: wait until it has ended", rec.Id)
-	case t != nil && (op.Forget || rec.State != volumeRemoving):
-		return Result{}, conflict("task %s still uses volume %s: wait until it has ended", t.rec.Id, rec.Id)
-	case op.Forget && rec.UnreachableAt == 0:
-		return Result{}, conflict("volume %s cannot be forgotten, since %s is reachable: remove it", rec.Id, rec.Host)
+	rec, allows := v.rec, allow.Volume{Volume: v.rec, Need: vs.needOf(v), IsBorrowed: v.borrower != nil}
+	if t := vs.userOf(v); t != nil {
+		allows.User = t.rec
+	}
+	verdict := allows.Remove(op.Force)
+	if op.Forget {
+		verdict = allows.Forget()
+	}
+	switch {
+	case errors.Is(verdict, allow.ErrNoEffect):
+		return Result{Job: rec.Job}, nil
+	case verdict != nil:
+		return Result{}, conflictOf(verdict)
 	case op.Forget:
 		vs.dropVolume(v)
 		vs.emitVolume(v, "volume.removed", "is forgotten, and its data was not erased")
-	case rec.State == volumeRemoving && (rec.Forced || !op.Force):
-		return Result{Job: rec.Job}, nil
 	default:
 		rec = vs.editVolume(v)
 		rec.State, rec.Forced, rec.RemoveFailure = volumeRemoving, op.Force, ""
@@ -242,6 +239,18 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 		}
 	}
 	return Result{Job: rec.Job, Changed: true}, nil
+}
+
+func (vs *volumes) needOf(v *volume) allow.Need {
+	switch j := vs.jobByKey[v.rec.Job]; {
+	case vs.isNeeded(v, j):
+		return allow.NeededByInstance
+	case j.rollbackNeeds(v):
+		return allow.NeededByRollback
+	case vs.groupRollbackNeeds(v, j):
+		return allow.NeededByGroupRollback
+	}
+	return allow.Unneeded
 }
 
 // isNeeded reports whether a job that is not paused would replace a volume with an empty one. It reads the specs, since
@@ -263,8 +272,7 @@ func (j *job) rollbackNeeds(v *volume) bool {
 	if r == nil || r.fallback() == nil {
 		return false
 	}
-	restoresInstance := r.rec.InstancesChanged && v.rec.Instance < r.rec.InstancesBefore
-	return restoresInstance && r.fallback().class.hasVolume(v.rec.Name)
+	return allow.RollbackRestores(r.rec, v.rec) && r.fallback().class.hasVolume(v.rec.Name)
 }
 
 // groupRollbackNeeds is like rollbackNeeds, for an unfinished deploy group that has already changed the job.

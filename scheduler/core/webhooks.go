@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -218,8 +219,8 @@ func (h *webhooks) update(w *webhook, op UpdateWebhook, actor string) (Result, *
 }
 
 func (h *webhooks) rotate(w *webhook, op RotateSecret, actor string) (Result, *Error) {
-	if w.rec.Format != "" {
-		return Result{}, conflict("webhook %s sends notifications, which are not signed", w.rec.Id)
+	if err := allow.RotateSecret(w.rec); err != nil {
+		return Result{}, conflictOf(err)
 	}
 	rec := h.edit(w)
 	for _, s := range rec.Secrets {
@@ -233,7 +234,7 @@ func (h *webhooks) rotate(w *webhook, op RotateSecret, actor string) (Result, *E
 }
 
 func (h *webhooks) enable(w *webhook, op EnableWebhook, actor string) (Result, *Error) {
-	if !w.rec.Disabled {
+	if allow.EnableWebhook(w.rec) != nil {
 		return unchangedWebhook(w), nil
 	}
 	rec := h.edit(w)
@@ -246,7 +247,7 @@ func (h *webhooks) enable(w *webhook, op EnableWebhook, actor string) (Result, *
 }
 
 func (h *webhooks) disable(w *webhook, reason, actor string) Result {
-	if w.rec.Disabled {
+	if allow.DisableWebhook(w.rec) != nil {
 		return unchangedWebhook(w)
 	}
 	rec := h.edit(w)

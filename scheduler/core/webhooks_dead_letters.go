@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/allow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -209,8 +210,8 @@ func (w *webhook) selectDeadLetters(events []*record.Position) ([]int, *Error) {
 }
 
 func (h *webhooks) redeliver(w *webhook, op Redeliver, actor string) (Result, *Error) {
-	if w.rec.Disabled {
-		return Result{}, conflict("webhook %s is disabled: enable it first", w.rec.Id)
+	if err := allow.Redeliver(w.rec); err != nil {
+		return Result{}, conflictOf(err)
 	}
 	indexes, err := w.selectDeadLetters(op.Events)
 	if err != nil {
@@ -218,8 +219,8 @@ func (h *webhooks) redeliver(w *webhook, op Redeliver, actor string) (Result, *E
 	}
 	result := unchangedWebhook(w)
 	for _, i := range indexes {
-		if w.dead[i].RedeliverAt != 0 {
-			continue // already requested
+		if allow.RedeliverLetter(w.dead[i]) != nil {
+			continue
 		}
 		d := proto.CloneOf(w.dead[i])
 		d.RedeliverAt = h.now

@@ -23,9 +23,9 @@ func (fs *workflows) markTask(j *job, op MarkTask, actor string) (Result, *Error
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no unfinished run %s", j.rec.Key, op.Run)}
 	case j.kind() != api.KindWorkflow:
 		return Result{}, conflict("%s is a %s job: only workflows have tasks to mark", j.rec.Key, j.kind())
-	case w.workflow == nil && w.rec.RerunOf == "":
-		return Result{}, conflict("run %s of %s has not started: %s", op.Run, j.rec.Key,
-			cmp.Or(w.rec.Reason, "waits for its turn"))
+	}
+	if err := flow.CheckMarks(w.rec); err != nil {
+		return Result{}, conflictOf(err)
 	}
 	graph := w.class().tasksGraph()
 	n := graph.Node(op.Task)
@@ -39,12 +39,8 @@ func (fs *workflows) markTask(j *job, op MarkTask, actor string) (Result, *Error
 		result.Warnings = flow.IgnoredValues(n.Name, op.Values)
 		return result, nil
 	}
-	if err := checkTeardownMark(w, n); err != nil {
-		return Result{}, err
-	}
-	if reader := w.workflow.emptyValueReader(n); reader != nil {
-		return Result{}, conflict("%s was skipped in run %s of %s, and %s has already taken its empty values: "+
-			"mark it when the run has ended, then rerun with --task %[4]s", n.Name, op.Run, j.rec.Key, reader.Name)
+	if err := flow.CheckMark(w.rec, n, w.workflow.status); err != nil {
+		return Result{}, conflictOf(err)
 	}
 	mark, err := flow.NewMark(n, op.Values, actor)
 	if err == nil {
@@ -104,7 +100,7 @@ func (f *workflowRun) reopen() (blocked []*workflowTask) {
 		if s == nil || s.state == flow.Waiting || s.isInherited() && !s.node.IsTeardown() {
 			continue
 		}
-		if !f.isCommitted(s.node) && f.emptyValueReader(s.node) == nil &&
+		if !f.status(s.node).IsCommitted(s.node) && flow.EmptyValueReader(s.node, f.status) == nil &&
 			!slices.ContainsFunc(s.node.Next, func(n *flow.Node) bool { return fixed[n.Index] }) {
 			s.state, s.reason, s.partial = flow.Waiting, "", nil
 			continue
@@ -120,30 +116,12 @@ func (f *workflowRun) reopen() (blocked []*workflowTask) {
 // isInherited reports whether the task has its state from a mark or from an earlier run.
 func (s *workflowTask) isInherited() bool { return s.isMarkedOrKept() || s.resolved.GetRun() != "" }
 
-// isCommitted reports whether this run has decided to run or to cancel a task.
-func (f *workflowRun) isCommitted(n *flow.Node) bool {
+func (f *workflowRun) status(n *flow.Node) flow.TaskStatus {
 	s := f.tasks[n.Index]
 	if s == nil {
-		return f.state(n) == flow.Cancelled
+		return flow.TaskStatus{State: f.state(n)}
 	}
-	if n.IsTeardown() && s.isInherited() { // a user has removed the resources
-		return true
-	}
-	return !s.isInherited() && s.state != flow.Waiting && s.state != flow.Skipped && s.state != flow.UpstreamFailed
-}
-
-// emptyValueReader returns a task that is committed to the empty values of a skipped one, or nil. These values must
-// not change any more: the API and the next leader derive the reader's items and parameters from them. f may be nil.
-func (f *workflowRun) emptyValueReader(source *flow.Node) *flow.Node {
-	if f == nil || f.state(source) != flow.Skipped {
-		return nil
-	}
-	for _, n := range source.Next {
-		if n.ReadsValuesOf(source) && f.isCommitted(n) {
-			return n
-		}
-	}
-	return nil
+	return flow.TaskStatus{State: s.state, WasReady: s.readyAt != 0, IsInherited: s.isInherited()}
 }
 
 // markWaitReason returns the reason why a waiting run is held for more marks, "" if it is not. Started now, it would

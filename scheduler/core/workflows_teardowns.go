@@ -34,9 +34,6 @@ func (j *job) pausedTeardownWarnings() []string {
 		listTasks("teardown", slices.Compact(names)) + ": to clean up now, cancel those runs"}
 }
 
-// isProtected reports whether this is a teardown's child run, which only SkipTeardowns may cancel.
-func (r *run) isProtected() bool { return r.rec.Parent.GetIsTeardown() && !r.rec.IsStopping() }
-
 // firstRunOf returns the ID of the run at the start of a workflow run's chain of reruns.
 func firstRunOf(w *record.Run) string { return cmp.Or(w.FirstRun, w.Id) }
 
@@ -92,30 +89,10 @@ func (fs *workflows) checkSetups(w *run, n *flow.Node) error {
 // rejectTeardownJob rejects a user's run of a teardown's task job. It would not know which resources to remove.
 func (s *state) rejectTeardownJob(j *job) *Error {
 	owner := s.jobByKey[j.rec.Workflow]
-	if owner == nil || !owner.target().class.spec.Tasks[j.taskName()].IsTeardown() {
+	if owner == nil {
 		return nil
 	}
-	return conflict("%s is a teardown, which runs only as part of its workflow: "+
-		"`perigee workflow rerun %s/RUN --task %s` repeats it", j.rec.Key, owner.rec.Key, j.taskName())
-}
-
-// checkTeardownMark rejects a mark in an unfinished run that would prevent a teardown, or change its input.
-func checkTeardownMark(w *run, n *flow.Node) *Error {
-	f := w.workflow
-	if n.IsTeardown() && (f == nil || !f.state(n).IsFailure()) {
-		return conflict("%s is a teardown that has not failed in run %s, so it cannot be marked: "+
-			"`perigee workflow cancel %s/%[2]s --skip-teardowns` stops it", n.Name, w.rec.Id, w.rec.Job)
-	}
-	if f == nil {
-		return nil
-	}
-	for _, next := range n.Next {
-		if s := f.tasks[next.Index]; next.IsTeardown() && next.ReadsValuesOf(n) && s != nil && s.readyAt != 0 {
-			return conflict("the teardown %s has already taken the values of %s: mark it when run %s has ended",
-				next.Name, n.Name, w.rec.Id)
-		}
-	}
-	return nil
+	return conflictOf(j.allows().RunAlone(owner.target().class.spec))
 }
 
 // handleTeardownEnd records the result of a teardown with its workflow, where it outlasts the run.

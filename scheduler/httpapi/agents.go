@@ -47,6 +47,7 @@ func (s agentHandlers) getAgent(ctx context.Context, v *engine.View, in *agentIn
 		if a := &agents[i]; a.ID == in.Agent || a.Host == in.Agent {
 			out := agentFor(ctx, v, a, note)
 			out.Reservations = reservationsOn(callerOf(ctx), v, out.ID)
+			out.Actions = s.newActionFinder(ctx, v).ofAgent(a)
 			out.HeldFor = callerOf(ctx).redactHolders(a.HeldFor)
 			return reply(out), nil
 		}

@@ -34,20 +34,24 @@ type listVolumesInput struct {
 	State string `query:"state" enum:"creating,ready,orphaned,unreachable,lost,removing" doc:"State of the volumes"`
 }
 
-func (volumeHandlers) listVolumes(
+func (s volumeHandlers) listVolumes(
 	ctx context.Context, v *engine.View, in *listVolumesInput,
 ) (*opResponse[api.Page[api.PersistentVolume]], error) {
 	jobs, err := jobGlob(in.Job)
 	if err != nil {
 		return nil, err
 	}
-	c := callerOf(ctx)
+	c, actions := callerOf(ctx), s.newActionFinder(ctx, v)
 	return page(in.Paging, func(from string, yield func(string, *record.Volume) bool) {
 		// Filtered here, since a cursor names a job.
 		v.Volumes(from, func(r *record.Volume) bool { return !c.sees(r.Job) || yield(r.Job+"/"+r.Id, r) })
 	}, func(r *record.Volume) (api.PersistentVolume, bool) {
-		return volumeOf(v, r), jobs(r.Job) && (in.Host == "" || in.Host == r.Host) &&
-			(in.State == "" || in.State == string(r.Status()))
+		if !jobs(r.Job) || !isUnsetOr(in.Host, r.Host) || !isUnsetOr(in.State, string(r.Status())) {
+			return api.PersistentVolume{}, false
+		}
+		out := volumeOf(v, r)
+		out.Actions = actions.ofVolume(r)
+		return out, true
 	})
 }
 
@@ -56,11 +60,13 @@ type getVolumeInput struct {
 	VolumePath
 }
 
-func (volumeHandlers) getVolume(
-	_ context.Context, v *engine.View, in *getVolumeInput,
+func (s volumeHandlers) getVolume(
+	ctx context.Context, v *engine.View, in *getVolumeInput,
 ) (*opResponse[api.PersistentVolume], error) {
 	if r := v.Volume(in.Volume); r != nil {
-		return reply(volumeOf(v, r)), nil
+		out := reply(volumeOf(v, r))
+		out.Body.Actions = s.newActionFinder(ctx, v).ofVolume(r)
+		return out, nil
 	}
 	return nil, in.notFound()
 }

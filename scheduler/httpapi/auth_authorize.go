@@ -87,39 +87,24 @@ func (s *admission) checkPermission(p permission, c *caller, r *http.Request) *p
 		}
 		return errNoRoute(r.URL)
 	}
-	if c.unrestricted || p.scope == public || p.scope == ofPeer && c.peer {
-		return nil
-	}
-	if p.read && c.reads == ReadsOpen {
-		return nil
-	}
-	if c.anonymous {
-		return unauthorized("", "a token is required: send it as Authorization: Bearer TOKEN")
-	}
-	if p.scope == authenticated || p.read && c.reads == ReadsAuthenticated && c.MaySomewhere(access.Viewer) {
-		return nil
+	if denial, isDecided := c.checkIdentity(p); isDecided {
+		return denial
 	}
 	vars, v := mux.Vars(r), s.Scheduler.View()
 	switch p.scope {
 	case ofJob:
-		job := JobPath{vars["team"], vars["stage"], vars["name"]}.key()
-		return c.requireRole(p.role, job)
+		return s.checkJobRole(p, c, JobPath{vars["team"], vars["stage"], vars["name"]}.key())
 	case ofTask:
 		t, err := TaskPath{vars["task"]}.lookup(v)
 		if err != nil || !c.sees(t.Job) {
 			return TaskPath{vars["task"]}.notFound()
 		}
-		return c.requireRole(s.roleFor(p, t.Job), t.Job)
+		return s.checkJobRole(p, c, t.Job)
 	case ofVolume:
 		if volume := v.Volume(vars["volume"]); volume != nil && c.sees(volume.Job) {
-			return c.requireRole(s.roleFor(p, volume.Job), volume.Job)
+			return s.checkJobRole(p, c, volume.Job)
 		}
 		return VolumePath{vars["volume"]}.notFound()
-	case ofPastTask, ofPastEvent:
-		if !c.MaySomewhere(p.role) {
-			return c.forbidden("this requires the role of %s", p.role)
-		}
-		return nil // hidden jobs do not exist for the caller
 	case ofGroup:
 		return s.checkGroupPermission(p, c, GroupPath{vars["group"]}, v)
 	case ofToken:
@@ -136,11 +121,26 @@ func (s *admission) checkPermission(p permission, c *caller, r *http.Request) *p
 		return nil
 	case ofSecret:
 		return c.requireGrant(SecretPath{vars["team"], vars["name"], r.URL.Query().Get("stage")}.grant(p.role))
-	case ofCluster:
-		if !c.MayCluster(p.role) {
-			return c.forbidden("this requires %s", access.Grant{Role: p.role, Team: access.AllTeams})
-		}
-		return nil
+	}
+	return c.checkRole(p) // the handler checks the objects of the other scopes
+}
+
+// checkIdentity decides about an operation if the caller's roles do not matter.
+func (c *caller) checkIdentity(p permission) (denial *problem, isDecided bool) {
+	switch {
+	case c.unrestricted, p.scope == public, p.scope == ofPeer && c.peer, p.read && c.reads == ReadsOpen:
+		return nil, true
+	case c.anonymous:
+		return unauthorized("", "a token is required: send it as Authorization: Bearer TOKEN"), true
+	}
+	mayReadAll := c.reads == ReadsAuthenticated && c.MaySomewhere(access.Viewer)
+	return nil, p.scope == authenticated || p.read && mayReadAll
+}
+
+// checkRole requires a permission's role, apart from any object: in all teams for the cluster, and otherwise in some.
+func (c *caller) checkRole(p permission) *problem {
+	if p.scope == ofCluster && !c.MayCluster(p.role) {
+		return c.forbidden("this requires %s", access.Grant{Role: p.role, Team: access.AllTeams})
 	}
 	if !c.MaySomewhere(p.role) {
 		return c.forbidden("this requires the role of %s", p.role)
@@ -148,11 +148,12 @@ func (s *admission) checkPermission(p permission, c *caller, r *http.Request) *p
 	return nil
 }
 
-func (s *admission) roleFor(p permission, job string) access.Role {
+// checkJobRole requires a permission's role for a job, or for one of its tasks or volumes.
+func (s *handlerDeps) checkJobRole(p permission, c *caller, job string) *problem {
 	if s.isProduction(job) {
-		return cmp.Or(p.production, p.role)
+		return c.requireRole(cmp.Or(p.production, p.role), job)
 	}
-	return p.role
+	return c.requireRole(p.role, job)
 }
 
 // checkGroupPermission requires the permission's role for every job of a deploy group.
@@ -162,7 +163,7 @@ func (s *admission) checkGroupPermission(p permission, c *caller, path GroupPath
 		return path.notFound()
 	}
 	for _, m := range g.Members {
-		if p := c.requireRole(p.role, m.Job); p != nil {
+		if p := s.checkJobRole(p, c, m.Job); p != nil {
 			return p
 		}
 	}

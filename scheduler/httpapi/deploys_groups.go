@@ -66,7 +66,9 @@ func (s groupHandlers) getGroup(ctx context.Context, in *getGroupInput) (*opResp
 	if err != nil {
 		return nil, err
 	}
-	return reply(s.groupOf(v, g)), nil
+	out := reply(s.groupOf(v, g))
+	out.Body.Actions = s.newActionFinder(ctx, v).ofDeployGroup(g)
+	return out, nil
 }
 
 // groupOf returns the API's form of a deploy group.

@@ -54,6 +54,7 @@ func (s webhookHandlers) getWebhook(
 		return nil, err
 	}
 	out := reply(webhookOf(v, r))
+	out.Body.Actions = s.newActionFinder(ctx, v).ofWebhook(r)
 	out.ETag = etag(r.Revision)
 	return out, nil
 }

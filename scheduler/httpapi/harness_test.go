@@ -42,6 +42,7 @@ type world struct {
 	testing.TB
 	*client.Client
 	url     string
+	header  string // for requests that have none, as "Name: value"
 	engine  *engine.Engine
 	storage *memory.Storage
 	mesos   *mesos
@@ -170,6 +171,9 @@ func (w *world) do(method, path, body string, headers ...string) response {
 	w.Helper()
 	req, err := http.NewRequest(method, w.url+path, strings.NewReader(body))
 	require.NoError(w, err)
+	if len(headers) == 0 && w.header != "" {
+		headers = []string{w.header}
+	}
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Set(name, value)

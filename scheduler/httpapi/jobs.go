@@ -150,6 +150,7 @@ func (s jobHandlers) getJob(ctx context.Context, v *engine.View, in *jobInput) (
 		return nil, err
 	}
 	out := reply(withQuarantine(v, s.apiJob(ctx, v, r, true)))
+	out.Body.Actions = s.newActionFinder(ctx, v).ofJob(r)
 	out.ETag = etag(r.Revision)
 	return out, nil
 }

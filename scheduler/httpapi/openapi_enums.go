@@ -15,6 +15,7 @@ var fieldValues = map[string][]godoc.Value{
 	"Moment.State":            taskStateValues,
 	"InstanceProgress.State":  taskStateValues,
 	"Run.State":               runStateValues,
+	"LastRerun.State":         runStateValues,
 	"Webhook.State":           webhookStateValues,
 	"WebhookDeliveries.State": webhookStateValues,
 	"WebhookDeliveries.Reading": {

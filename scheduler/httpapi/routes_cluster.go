@@ -28,13 +28,13 @@ func (r routes) history() {
 	handle(r, operation{id: "list-past-runs", route: "GET " + path + "/runs",
 		summary: "List finished runs, latest first", perm: reader(ofAnyTeam)}, history.listPastRuns)
 	handle(r, operation{id: "get-past-run", route: "GET " + path + "/runs" + jobSegments + "/{run}",
-		summary: "Get a finished run", perm: reader(ofJob)}, history.getPastRun)
+		summary: "Get a finished run", perm: reader(ofJob)}, history.getPastRunWithActions)
 	handle(r, operation{id: "list-past-deploys", route: "GET " + path + "/deploys",
 		summary: "List finished deploys, latest first",
 		perm:    reader(ofAnyTeam)}, history.listPastDeploys)
 	handle(r, operation{id: "get-past-deploy", route: "GET " + path + "/deploys" + jobSegments + "/{number}",
 		summary: "Get a finished deploy with its spec",
-		perm:    reader(ofJob)}, history.getPastDeploy)
+		perm:    reader(ofJob)}, history.getPastDeployWithActions)
 	handle(r, operation{id: "list-past-events", route: "GET " + path + "/events", summary: "List events, newest first",
 		perm: reader(ofAnyTeam)}, history.listPastEvents)
 	handle(r, operation{id: "get-past-event", route: "GET " + path + "/events/{event}", summary: "Get an event",

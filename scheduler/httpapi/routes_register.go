@@ -64,6 +64,7 @@ func handle[I, O any](r routes, o operation, handler func(context.Context, *I) (
 		o.headers = writeHeaderDocs[body.Type]
 	}
 	added := r.add(o)
+	r.permissions[o.id] = o.perm
 	op := huma.Operation{OperationID: o.id, Method: added.method(), Path: added.path(), Summary: o.summary,
 		Description: o.description,
 		Middlewares: huma.Middlewares{r.readMiddleware, checkParameters}}

@@ -40,7 +40,7 @@ func (s runHandlers) startRuns(
 	}
 	var budget rerun.Budget
 	var rerunWarnings []string
-	reader := s.newRerunReader(*in)
+	reader := s.newRerunReader(s.Scheduler.View(), in.key())
 	for i, r := range start.Runs {
 		op.Runs[i] = coreRunOf(r)
 		if r.RerunOf != "" {
@@ -194,7 +194,7 @@ type runInput struct {
 func (s runHandlers) getRun(ctx context.Context, v *engine.View, in *runInput) (*opResponse[api.Run], error) {
 	r := v.Run(in.key(), in.Run)
 	if r == nil && s.History != nil {
-		return s.pastRun(ctx, in.JobPath, in.Run)
+		return historyHandlers(s).getPastRunWithActions(ctx, &pastRunInput{JobPath: in.JobPath, Run: in.Run})
 	}
 	if _, err := in.lookup(v); err != nil {
 		return nil, err
@@ -205,6 +205,7 @@ func (s runHandlers) getRun(ctx context.Context, v *engine.View, in *runInput) (
 	}
 	out := runOf(r)
 	out.State, out.Reason = s.runState(v, r)
+	s.newRunActionFinder(ctx, v, r.Job).addToRun(&out, r)
 	return reply(out), nil
 }
 
@@ -232,7 +233,7 @@ func (s runHandlers) listRuns(
 	if _, err := in.lookup(v); err != nil {
 		return nil, err
 	}
-	bytes := 0
+	bytes, actions := 0, s.newRunActionFinder(ctx, v, in.key())
 	out, err := pageUntil(in.Paging, func(from string, yield func(string, *record.Run) bool) {
 		v.RunsDescending(in.key(), from, func(r *record.Run) bool { return yield(r.Id, r) })
 	}, func(r *record.Run) (api.Run, bool) {
@@ -244,6 +245,7 @@ func (s runHandlers) listRuns(
 		bytes += proto.Size(r)
 		run := runOf(r)
 		run.State, run.Reason = state, reason
+		actions.addToRow(&run, r)
 		return run, true
 	}, func() bool { return bytes >= maxPageBytes })
 	if err == nil {

@@ -22,7 +22,7 @@ func (s runHandlers) rerunGroup(
 	if err := checkAfterCleanup("body.after_cleanup", body.AfterCleanup); err != nil {
 		return nil, err
 	}
-	reader := s.newRerunReader(*in)
+	reader := s.newRerunReader(s.Scheduler.View(), in.key())
 	group, err := s.readRunGroup(ctx, reader.v, newGroupRuns(in.key(), body.Group))
 	if err != nil {
 		return nil, err

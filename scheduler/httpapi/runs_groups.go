@@ -70,6 +70,8 @@ func (s runGroupHandlers) get(ctx context.Context, v *engine.View, job, name str
 	out := runGroupOf(group.RunGroup, runs.running(v))
 	ctx, cancel := context.WithTimeout(ctx, detailsTimeout)
 	defer cancel()
+	actions := s.newRunActionFinder(ctx, v, job)
+	out.Actions = actions.ofGroup(group, runs)
 	for _, u := range group.Unrepaired {
 		if u.State != record.RunState_RUN_STATE_FAILED {
 			continue
@@ -83,7 +85,11 @@ func (s runGroupHandlers) get(ctx context.Context, v *engine.View, job, name str
 			r = &record.Run{Job: job, Id: u.Id, Group: name, State: u.State, OutputsLost: u.OutputsLost,
 				CreatedAt: group.CreatedAt, Reason: "its details are not available"}
 		}
-		out.Failures = append(out.Failures, runOf(r.Resolve(runs.shared[r.Shared])))
+		failure := runOf(r.Resolve(runs.shared[r.Shared]))
+		if v.Run(job, r.Id) != nil {
+			actions.addToRow(&failure, r)
+		}
+		out.Failures = append(out.Failures, failure)
 		if len(out.Failures) == maxGroupFailures {
 			break
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/rerun"
 	"github.com/perigee-sched/perigee/scheduler/core/rungroup"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -23,9 +24,9 @@ type rerunReader struct {
 	pastSince map[string]int64 // by group: past has the reruns that ended from then on
 }
 
-func (s *handlerDeps) newRerunReader(job JobPath) *rerunReader {
-	v := s.Scheduler.View()
-	return &rerunReader{chainReader: s.newChainReader(v, job.key()), isWorkflow: s.checkWorkflow(v, job) == nil,
+func (s *handlerDeps) newRerunReader(v *engine.View, job string) *rerunReader {
+	p := s.specs.Get(v.Deploy(job, v.Job(job).GetDeploy()))
+	return &rerunReader{chainReader: s.newChainReader(v, job), isWorkflow: p != nil && p.Spec.Kind == api.KindWorkflow,
 		past: rungroup.Reruns{}, pastSince: map[string]int64{}}
 }
 

@@ -109,12 +109,13 @@ func New(o Options) (*Server, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	shared := &handlerDeps{
-		Options: o,
-		specs:   directory.NewSpecs(),
-		metrics: metrics,
-		streams: newOpenStreams(ctx, o.Scheduler),
-		ctx:     ctx,
-		pulls:   &pulls{ctx: ctx, active: map[pullKey]*pull{}},
+		Options:     o,
+		specs:       directory.NewSpecs(),
+		permissions: map[string]permission{},
+		metrics:     metrics,
+		streams:     newOpenStreams(ctx, o.Scheduler),
+		ctx:         ctx,
+		pulls:       &pulls{ctx: ctx, active: map[pullKey]*pull{}},
 	}
 	shared.finder = &attention.Finder{Specs: shared.specs, Policy: o.Policy, Issuer: o.Issuer,
 		MarathonProblem: o.MarathonProblem}

@@ -29,6 +29,8 @@ type handlerDeps struct {
 	resolver *resolve.Resolver
 	sources  *sources.Checker
 	finder   *attention.Finder
+	// permissions has those of the operations in the OpenAPI document, by ID.
+	permissions map[string]permission
 
 	// beforeLogs caches a func() string by task, since live pages read the same failed deploys many times.
 	beforeLogs sync.Map

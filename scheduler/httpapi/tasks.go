@@ -113,6 +113,7 @@ func (s taskHandlers) getTask(ctx context.Context, v *engine.View, in *taskInput
 	t := s.apiTask(ctx, v, r)
 	t.Timeline, t.Startup = timeline(callerOf(ctx), r), startupOf(r, time.Now())
 	t.Diagnosis = taskDiagnosis(callerOf(ctx), r)
+	t.Actions = s.newActionFinder(ctx, v).ofTask(r)
 	return reply(t), nil
 }
 

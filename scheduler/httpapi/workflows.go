@@ -31,7 +31,8 @@ func (s workflowHandlers) listWorkflowRuns(
 	if err := s.checkWorkflow(v, in.JobPath); err != nil {
 		return nil, err
 	}
-	reader := s.newWorkflowReader(v, in.key())
+	actions := s.newRunActionFinder(ctx, v, in.key())
+	reader := actions.reader.workflowReader
 	runs, err := reader.page(ctx, in.Paging)
 	if err != nil {
 		return nil, err
@@ -39,6 +40,7 @@ func (s workflowHandlers) listWorkflowRuns(
 	out := api.Page[api.WorkflowRun]{Items: make([]api.WorkflowRun, len(runs.Items)), Next: runs.Next}
 	for i, w := range runs.Items {
 		out.Items[i] = reader.apiRun(ctx, w, reader.outcomes(ctx, w))
+		actions.addToRow(&out.Items[i].Run, w)
 	}
 	return reply(out), nil
 }
@@ -52,7 +54,8 @@ type workflowRunInput struct {
 func (s workflowHandlers) getWorkflowRun(
 	ctx context.Context, v *engine.View, in *workflowRunInput,
 ) (*opResponse[api.WorkflowRun], error) {
-	reader := s.newWorkflowReader(v, in.key())
+	actions := s.newRunActionFinder(ctx, v, in.key())
+	reader := actions.reader.workflowReader
 	w, err := reader.find(ctx, in.Run)
 	if err != nil {
 		return nil, err
@@ -64,10 +67,12 @@ func (s workflowHandlers) getWorkflowRun(
 	if tasks == nil { // the values are gone with the child runs
 		out := reader.apiRun(ctx, w, reader.outcomes(ctx, w))
 		s.addTeardownRepairs(ctx, v, w, &out)
+		actions.addToWorkflowRun(&out, w)
 		return reply(out), nil
 	}
 	out := reader.apiRun(ctx, w, tasks)
 	s.addTeardownRepairs(ctx, v, w, &out)
+	actions.addToWorkflowRun(&out, w)
 	holders := sync.OnceValue(func() map[string][]*record.Run { return s.poolHolders(v) })
 	for i, t := range tasks {
 		out.Tasks[i].Values = t.Values()

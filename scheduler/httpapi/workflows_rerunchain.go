@@ -18,8 +18,9 @@ import (
 // chainReader follows the reruns of a workflow's runs, for one request.
 type chainReader struct {
 	*workflowReader
-	next   map[string]string       // ID of the newest rerun, by the ID of the original run
-	newest map[runSubject]runOrder // among the runs that have started
+	next     map[string]string       // ID of the newest rerun, by the ID of the original run
+	newest   map[runSubject]runOrder // among the runs that have started
+	covering map[int64]string        // ID of the unfinished run, by the end of its interval
 
 	// History is read backwards, and only as far as the oldest run of the request.
 	cursor    string
@@ -37,8 +38,14 @@ func (c *chainReader) latest(ctx context.Context, id string) (*record.Run, error
 	if err != nil || isRetry(ctx, c.v) { // a retry would find its own rerun
 		return w, err
 	}
+	return c.latestOf(ctx, w)
+}
+
+// latestOf is like latest, for a run that has been read.
+func (c *chainReader) latestOf(ctx context.Context, w *record.Run) (*record.Run, error) {
+	id := w.Id
 	if c.next == nil {
-		c.next, c.newest = map[string]string{}, map[runSubject]runOrder{}
+		c.next, c.newest, c.covering = map[string]string{}, map[runSubject]runOrder{}, map[int64]string{}
 		c.v.RunsDescending(c.job, "", func(r *record.Run) bool { c.link(r); return true })
 	}
 	if c.v.Run(c.job, id) == nil { // a rerun ends later, so it leaves the live state later
@@ -59,6 +66,9 @@ func (c *chainReader) latest(ctx context.Context, id string) (*record.Run, error
 func (c *chainReader) link(r *record.Run) {
 	if r.RerunOf != "" {
 		c.next[r.RerunOf] = max(c.next[r.RerunOf], r.Id)
+	}
+	if r.Instant != 0 && !r.State.Terminal() {
+		c.covering[r.Instant] = r.Id
 	}
 	if r.Instant != 0 && r.StartedAt != 0 {
 		if subject, order := c.subjectOf(r), (runOrder{r.CreatedAt, r.Id}); order.isAfter(c.newest[subject]) {

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -77,6 +78,14 @@ func (v *Volume) Trouble() string {
 		return v.Openings.Unknown.API().Refusal(v.Id)
 	}
 	return v.Problem
+}
+
+// Condition returns the state of the volume, as a predicate.
+func (v *Volume) Condition() string {
+	if v.IsLeaving() && v.UnreachableAt == 0 {
+		return "is being removed"
+	}
+	return cmp.Or(v.Trouble(), "is "+string(v.Status()))
 }
 
 // BelongsWith reports whether one task uses both volumes of a job, or did until they were abandoned.

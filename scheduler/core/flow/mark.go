@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -70,6 +71,72 @@ func CarriedFailure(w *record.Run) *record.ResolvedTask {
 		if w.State == record.RunState_RUN_STATE_WAITING && s.State == record.RunState_RUN_STATE_FAILED {
 			return s
 		}
+	}
+	return nil
+}
+
+// TaskStatus is what decides about marks in a task of an unfinished run.
+type TaskStatus struct {
+	State       State
+	WasReady    bool // its upstream tasks have ended
+	IsInherited bool // it has its state from a mark or from an earlier run
+}
+
+// Status returns the status of a task.
+func (t *Task) Status() TaskStatus {
+	return TaskStatus{State: t.State, WasReady: t.Detail.ReadyAt != 0,
+		IsInherited: t.IsMarkedOrKept() || t.Settled.GetRun() != ""}
+}
+
+// IsCommitted reports whether the run has decided to run or to cancel the task n.
+func (s TaskStatus) IsCommitted(n *Node) bool {
+	if s.IsInherited {
+		return n.IsTeardown() // a user has removed the resources
+	}
+	return s.State != Waiting && s.State != Skipped && s.State != UpstreamFailed
+}
+
+// EmptyValueReader returns a task that is committed to the empty values of a skipped one, or nil. These values must
+// not change any more: the API and the next leader derive the reader's items and parameters from them.
+func EmptyValueReader(source *Node, statusOf func(*Node) TaskStatus) *Node {
+	if statusOf(source).State != Skipped {
+		return nil
+	}
+	for _, n := range source.Next {
+		if n.ReadsValuesOf(source) && statusOf(n).IsCommitted(n) {
+			return n
+		}
+	}
+	return nil
+}
+
+// CheckMarks returns why no task of an unfinished run can be marked, or nil.
+func CheckMarks(w *record.Run) error {
+	if w.State == record.RunState_RUN_STATE_WAITING && w.RerunOf == "" {
+		return fmt.Errorf("run %s of %s has not started: %s", w.Id, w.Job, cmp.Or(w.Reason, "waits for its turn"))
+	}
+	return nil
+}
+
+// CheckMark rejects a mark in an unfinished run that would prevent a teardown, or change the input of a task.
+func CheckMark(w *record.Run, n *Node, statusOf func(*Node) TaskStatus) error {
+	hasStarted := w.State != record.RunState_RUN_STATE_WAITING
+	if n.IsTeardown() && !(hasStarted && statusOf(n).State.IsFailure()) {
+		return fmt.Errorf("%s is a teardown that has not failed in run %s, so it cannot be marked: "+
+			"`perigee workflow cancel %s/%[2]s --skip-teardowns` stops it", n.Name, w.Id, w.Job)
+	}
+	if !hasStarted {
+		return nil
+	}
+	for _, next := range n.Next {
+		if next.IsTeardown() && next.ReadsValuesOf(n) && statusOf(next).WasReady {
+			return fmt.Errorf("the teardown %s has already taken the values of %s: mark it when run %s has ended",
+				next.Name, n.Name, w.Id)
+		}
+	}
+	if reader := EmptyValueReader(n, statusOf); reader != nil {
+		return fmt.Errorf("%s was skipped in run %s of %s, and %s has already taken its empty values: "+
+			"mark it when the run has ended, then rerun with --task %[4]s", n.Name, w.Id, w.Job, reader.Name)
 	}
 	return nil
 }

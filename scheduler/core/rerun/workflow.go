@@ -115,29 +115,37 @@ func (p *planner) resolvedTasks() ([]*record.ResolvedTask, error) {
 	}
 }
 
-// Plan returns the run that continues the earlier one, and a preview of its tasks.
-func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
+// Check returns why the earlier run cannot be continued in this way, as far as that is known without planning.
+func (w Workflow) Check() error {
 	earlier := w.Earlier
 	neverRan := earlier.State == record.RunState_RUN_STATE_SKIPPED ||
 		earlier.State == record.RunState_RUN_STATE_MISSED
 	switch {
 	case !canRerun(earlier):
-		return core.NewRun{}, api.Rerunning{}, errUnfinished
+		return errUnfinished
 	case earlier.Missed > 1:
-		return core.NewRun{}, api.Rerunning{}, fmt.Errorf("stands for %d intervals: backfill them", earlier.Missed)
+		return fmt.Errorf("stands for %d intervals: backfill them", earlier.Missed)
 	case w.isTeardownsOnly() && neverRan:
-		return core.NewRun{}, api.Rerunning{}, errNothingToUndo
+		return errNothingToUndo
 	case w.isTeardownsOnly() && (w.SupersededBy != "" || w.Tasks == nil):
-		return core.NewRun{}, api.Rerunning{}, errNoTeardownRetry
+		return errNoTeardownRetry
 	case w.SupersededBy != "":
-		return core.NewRun{}, api.Rerunning{},
-			fmt.Errorf("is superseded by run %s of the same interval, so its results may be stale: "+
-				"continue that run instead", w.SupersededBy)
+		return fmt.Errorf("is superseded by run %s of the same interval, so its results may be stale: "+
+			"continue that run instead", w.SupersededBy)
 	case w.Tasks == nil:
-		return core.NewRun{}, api.Rerunning{}, errTooOld
+		return errTooOld
 	case earlier.State == record.RunState_RUN_STATE_SUCCEEDED && len(w.From) == 0 && w.Mark == nil:
-		return core.NewRun{}, api.Rerunning{}, errSucceeded
+		return errSucceeded
 	}
+	return nil
+}
+
+// Plan returns the run that continues the earlier one, and a preview of its tasks.
+func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
+	if err := w.Check(); err != nil {
+		return core.NewRun{}, api.Rerunning{}, err
+	}
+	earlier := w.Earlier
 	if w.Parameters == nil {
 		w.Parameters = explicitParameters(earlier)
 	}

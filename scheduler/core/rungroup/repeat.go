@@ -61,3 +61,10 @@ func (repeat Repeat) Decide(id string, last *record.Run) Decision {
 		return Join
 	}
 }
+
+// IsRepeated reports whether repeating the failures of a group leaves out the run with an ID. last is the last run in
+// that run's chain. One that has failed in another group has not done the work.
+func IsRepeated(id, group string, last *record.Run) bool {
+	hasFailedElsewhere := last.Group != group && IsUnsuccessful(last)
+	return last.Id != id && !hasFailedElsewhere
+}
