@@ -46,11 +46,12 @@ func TestIssuer_InChromium(t *testing.T) {
 	require.NoError(t, chromedp.Do(ctx, chromedp.Navigate(host+"/ui/agents")))
 	require.NoError(t, chromedp.Do(ctx, chromedp.Click("a.primary")))
 	sees("/ui/agents", "ann")
-	require.NoError(t, chromedp.Do(ctx, chromedp.Navigate(host+"/ui/nothing"))) // a page without live parts
-	s.advance(2 * time.Hour)                                                    // the ID token expires
-	_, err := chromedp.Run(ctx, chromedp.Evaluate[any](`document.querySelector('[name=theme][value=light]').click()`))
+	require.NoError(t, chromedp.Do(ctx, chromedp.Navigate(host+"/ui/search"))) // a page without live parts
+	s.advance(2 * time.Hour)                                                   // the ID token expires
+	const chooseTheme = `location.hash = "old"; document.querySelector('[name=theme][value=light]').click()`
+	_, err := chromedp.Run(ctx, chromedp.Evaluate[any](chooseTheme))
 	require.NoError(t, err)
-	sees("/ui", "ann")
+	sees("/ui/search", "ann")
 }
 
 // What is typed in a dialog or an editor is still there after the session has ended in the meantime.

@@ -282,9 +282,13 @@ func runGrid(runs []api.Run) template.HTML {
 		if r.StartedAt != nil && r.EndedAt != nil {
 			h = max(4, int(int64(height)*int64(r.EndedAt.Sub(*r.StartedAt))/int64(longest)))
 		}
+		tone := cmp.Or(tones[r.State], "off")
+		if r.Rerun != nil {
+			tone, text = "off", text+", repeated"
+		}
 		fmt.Fprintf(&b,
 			`<a href="%s"><rect class="%s" x="%d" y="%d" width="%d" height="%d"><title>%s</title></rect></a>`,
-			template.HTMLEscapeString(pathOf("ui/jobs", r.Job, "runs", r.ID)), cmp.Or(tones[r.State], "off"),
+			template.HTMLEscapeString(pathOf("ui/jobs", r.Job, "runs", r.ID)), tone,
 			(len(runs)-1-i)*width, height-h, width-2, h, template.HTMLEscapeString(text))
 	}
 	b.WriteString("</svg>")

@@ -207,30 +207,3 @@ func TestWebhookPage_CountsAllDeadLettersAndFollowsTheState(t *testing.T) {
 		require.Contains(t, text, want)
 	}
 }
-
-func TestOutputPage_EndsALongTextAfterALine(t *testing.T) {
-	t.Parallel()
-	content := strings.Repeat("a whole line\n", 30_000)
-	text := renderOver(t, "/ui/tasks/t1/outputs?path=log", map[string]any{
-		"/v1/tasks/t1/outputs":         api.Outputs{Task: "t1", Files: []api.Output{{Path: "log", Size: int64(len(content))}}},
-		"/v1/tasks/t1/outputs/content": content,
-	})
-	require.True(t, strings.Contains(text, "a whole line\n</pre>"))
-	require.True(t, strings.Contains(text, "Download has all"))
-}
-
-func TestFilesPage_LeadsUpFromAHiddenDirectory(t *testing.T) {
-	t.Parallel()
-	for dir, up := range map[string]string{".cache/pip": ".cache", ".cache": "", "a/b./c/": "a%2fb."} {
-		text := renderOver(t, "/ui/tasks/t1/files?path="+dir, map[string]any{"/v1/tasks/t1/files": struct{}{}})
-		require.Contains(t, text, `?path=`+up+`">..</a>`)
-	}
-}
-
-func TestTaskPage_SaysThatAnEndedTaskWasStopped(t *testing.T) {
-	t.Parallel()
-	text := renderOver(t, "/ui/tasks/t1", map[string]any{"/v1/tasks/t1": api.Task{
-		ID: "t1", Job: "ci/devel/test", State: "killed", Stopping: "ann killed it", EndedAt: new(time.Now()),
-	}})
-	require.Contains(t, text, "It was stopped: ann killed it")
-}

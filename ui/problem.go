@@ -91,6 +91,9 @@ func runProblems(r *api.Run, tasks []api.Task) []problem {
 		p.Link = nextStep{"Task and logs", pathOf("ui/tasks", tasks[0].ID)}
 	}
 	p.Consequence = "This run failed."
+	if r.Rerun != nil { // somebody has taken the next step
+		p.NextStep, p.Command = "", ""
+	}
 	return []problem{p}
 }
 

@@ -1,0 +1,54 @@
+package ui_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func TestOutputPage_EndsALongTextAfterALine(t *testing.T) {
+	t.Parallel()
+	content := strings.Repeat("a whole line\n", 30_000)
+	text := renderOver(t, "/ui/tasks/t1/outputs?path=log", map[string]any{
+		"/v1/tasks/t1/outputs":         api.Outputs{Task: "t1", Files: []api.Output{{Path: "log", Size: int64(len(content))}}},
+		"/v1/tasks/t1/outputs/content": content,
+	})
+	require.True(t, strings.Contains(text, "a whole line\n</pre>"))
+	require.True(t, strings.Contains(text, "Download has all"))
+}
+
+func TestFilesPage_LeadsUpFromAHiddenDirectory(t *testing.T) {
+	t.Parallel()
+	for dir, up := range map[string]string{".cache/pip": ".cache", ".cache": "", "a/b./c/": "a%2fb."} {
+		text := renderOver(t, "/ui/tasks/t1/files?path="+dir, map[string]any{"/v1/tasks/t1/files": struct{}{}})
+		require.Contains(t, text, `?path=`+up+`">..</a>`)
+	}
+}
+
+func TestTaskPage_SaysThatAnEndedTaskWasStopped(t *testing.T) {
+	t.Parallel()
+	text := renderOver(t, "/ui/tasks/t1", map[string]any{"/v1/tasks/t1": api.Task{
+		ID: "t1", Job: "ci/devel/test", State: "killed", Stopping: "ann killed it", EndedAt: new(time.Now()),
+	}})
+	require.Contains(t, text, "It was stopped: ann killed it")
+}
+
+func TestRunPages_LinkARepeatedRunToItsRerun(t *testing.T) {
+	t.Parallel()
+	const job = "/jobs/ci/devel/test"
+	run := api.Run{Job: "ci/devel/test", ID: "r1", State: "failed", Rerun: &api.LastRerun{ID: "r2", State: "succeeded"}}
+	responses := map[string]any{
+		"/v1" + job + "/runs": api.Page[api.Run]{Items: []api.Run{run}}, "/v1" + job + "/runs/r1": run,
+	}
+	const link = `href="/ui` + job + `/runs/r2"`
+	list := renderOver(t, "/ui"+job+"/runs", responses)
+	require.Contains(t, list, link)
+	require.NotContains(t, list, "state bad")
+	require.Contains(t, renderOver(t, "/ui"+job+"/runs/r1", responses), link)
+	responses["/v1"+job+"/workflow-runs/r1"] = api.WorkflowRun{Run: run, Tasks: []api.TaskProgress{{Name: "load"}}}
+	require.Regexp(t, "(?s)"+link+".*Timeline", renderOver(t, "/ui"+job+"/runs/r1", responses))
+}
