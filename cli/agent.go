@@ -123,9 +123,7 @@ type agentStatus struct {
 
 // showAgent shows a machine and its tasks.
 func showAgent(ctx context.Context, o *output, c *client.Client, g api.Agent) error {
-	tasks, err := allPages(func(cursor string) (*api.Page[api.Task], error) {
-		return c.Tasks(ctx, client.TaskFilter{Agent: g.ID, Cursor: cursor, Limit: 1000})
-	})
+	tasks, err := listTasks(ctx, c, client.TaskFilter{Agent: g.ID})
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func TestListsOfMoreThanAPage(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limit, err := strconv.Atoi(r.URL.Query().Get("limit"))
-		if err != nil || limit < 1 || limit > 1000 {
+		if isList := r.URL.Path != "/v1/jobs/web/prod/a"; isList && (err != nil || limit < 1 || limit > 1000) {
 			w.WriteHeader(http.StatusUnprocessableEntity)
 			return
 		}

@@ -1,13 +1,12 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
 	"time"
 
-	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 // outageWarningDelay outlasts the restart of a scheduler.
@@ -54,7 +53,7 @@ func (a *app) warnMesosAway(warning string) {
 
 // warnHistoryUnavailable warns once if err says that a stream cannot begin without history.
 func (a *app) warnHistoryUnavailable(err error) {
-	if !isHistoryUnavailable(err) {
+	if !paging.IsHistoryUnavailable(err) {
 		return
 	}
 	a.outages.mu.Lock()
@@ -63,11 +62,6 @@ func (a *app) warnHistoryUnavailable(err error) {
 		a.outages.lacksHistory = true
 		a.warn("waiting for the history, which alone has this group: " + err.Error())
 	}
-}
-
-func isHistoryUnavailable(err error) bool {
-	p, ok := errors.AsType[*api.Problem](err)
-	return ok && p.Type == "urn:perigee:history-unavailable"
 }
 
 // outageTransport reports when the requests of a command that follows a stream stop or resume reaching a scheduler.

@@ -81,9 +81,7 @@ func liveRank(t *api.Task) int {
 
 // tasksOfJob returns a job's tasks, oldest first.
 func tasksOfJob(ctx context.Context, c *client.Client, job string, ended bool) ([]api.Task, error) {
-	return allPages(func(cursor string) (*api.Page[api.Task], error) {
-		return c.Tasks(ctx, client.TaskFilter{Job: job, Ended: ended, Cursor: cursor, Limit: 1000})
-	})
+	return listTasks(ctx, c, client.TaskFilter{Job: job, Ended: ended})
 }
 
 // targetName returns the name of what a task executes: team/stage/name/0 for an instance, or

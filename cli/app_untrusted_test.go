@@ -61,6 +61,7 @@ func hostileScheduler(t *testing.T) string {
 		{"/v1/jobs", reflect.TypeFor[api.Page[api.Job]]()},
 		{"/v1/jobs/[^/]+/[^/]+/[^/]+", reflect.TypeFor[api.Job]()},
 		{"/v1/(jobs/.*/)?tasks", reflect.TypeFor[api.Page[api.Task]]()},
+		{"/v1/jobs/.*/task-summary", reflect.TypeFor[api.TaskSummary]()},
 		{"/v1/jobs/.*/runs", reflect.TypeFor[api.Page[api.Run]]()},
 		{"/v1/jobs/.*/runs/.*", reflect.TypeFor[api.Run]()},
 		{"/v1/jobs/.*/deploys", reflect.TypeFor[api.Page[api.Deploy]]()},

@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/auditfield"
 )
 
@@ -41,8 +42,8 @@ and Idempotency-Key, and what changed.`,
 	return c
 }
 
-func printAudit(o *output, entries []api.AuditEntry) error {
-	return list(o, entries, "No matching changes.", []string{"TIME", "WHO", "FROM", "OPERATION", "OF", "CHANGED"},
+func printAudit(o *output, entries paging.List[api.AuditEntry]) error {
+	return listPart(o, entries, "No matching changes.", []string{"TIME", "WHO", "FROM", "OPERATION", "OF", "CHANGED"},
 		func(e api.AuditEntry) []string {
 			return []string{
 				o.clock(e.Time), e.Actor, e.From, e.Operation, auditTarget(&e), formatAuditChange(e.Before, e.After),

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func TestAudit_TextOutput(t *testing.T) {
@@ -27,7 +28,7 @@ func TestAudit_TextOutput(t *testing.T) {
 		}
 		return e
 	}
-	require.NoError(t, printAudit(o, []api.AuditEntry{
+	require.NoError(t, printAudit(o, paging.List[api.AuditEntry]{Items: []api.AuditEntry{
 		expectEntry(api.AuditEntry{Job: "web/prod/site"}, "scale-job", `{"instances":2,"digest":"bddbd59eeabb2b0c"}`,
 			`{"instances":3,"digest":"0123456789abcdef","in_progress":4,"step":1,"scale_until":"2026-11-21T04:00:00Z"}`),
 		expectEntry(api.AuditEntry{Job: "web/prod/site"}, "pause-job", `{"paused":false,"pause_reason":""}`,
@@ -41,7 +42,7 @@ func TestAudit_TextOutput(t *testing.T) {
 			`{"url":"https://example.com"}`, ""),
 		expectEntry(api.AuditEntry{Object: "s1", Team: "*"}, "step-down", "", ""),
 		expectEntry(api.AuditEntry{Job: "web/prod/site"}, "of-a-newer-version", `[1]`, `[2]`),
-	}))
+	}}))
 	require.Equal(t,
 		`TIME      WHO                      FROM      OPERATION           OF                         CHANGED
 03:11:39  CI (435namd367) for ann  10.0.0.7  scale-job           web/prod/site              deploy in progress 4, instances 2 -> 3, scale until 2026-11-21T04:00:00Z

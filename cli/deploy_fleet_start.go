@@ -11,11 +11,9 @@ import (
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/fleet"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/config"
 )
-
-// fleetPageSize is how many jobs or groups `deploy --independent` reads with one request.
-const fleetPageSize = 500
 
 // fleetStart is the state of the cluster when `deploy --independent` began. Its maps are by job.
 type fleetStart struct {
@@ -55,39 +53,37 @@ func (s *fleetStart) readJobs(ctx context.Context, c *client.Client, jobs []conf
 	isRead := map[string]bool{}
 	for _, j := range jobs {
 		prefix := path.Dir(j.Spec.Job)
-		filter := client.JobFilter{Team: api.JobKey(j.Spec.Job).Team(), Stage: j.Stage, Limit: fleetPageSize}
-		for !isRead[prefix] {
-			page, err := c.Jobs(ctx, filter)
-			if err != nil {
-				return err
-			}
-			for _, job := range page.Items {
-				s.jobs[job.Job] = &job
-			}
-			filter.Cursor = page.Next
-			isRead[prefix] = page.Next == ""
+		if isRead[prefix] {
+			continue
+		}
+		isRead[prefix] = true
+		filter := client.JobFilter{Team: api.JobKey(j.Spec.Job).Team(), Stage: j.Stage}
+		existing, err := paging.All(func(limit int, cursor string) (*api.Page[api.Job], error) {
+			filter.Limit, filter.Cursor = limit, cursor
+			return c.Jobs(ctx, filter)
+		})
+		if err != nil {
+			return err
+		}
+		for _, job := range existing {
+			s.jobs[job.Job] = &job
 		}
 	}
 	return nil
 }
 
 func (s *fleetStart) readGroups(ctx context.Context, c *client.Client) error {
-	for cursor := ""; ; {
-		page, err := c.Groups(ctx, fleetPageSize, cursor)
-		if err != nil {
-			return err
-		}
-		for _, g := range page.Items {
-			for _, m := range g.Members {
-				if s.groups[m.Job] == nil || !g.State.Over() {
-					s.groups[m.Job] = &g
-				}
+	groups, err := paging.All(func(limit int, cursor string) (*api.Page[api.DeployGroup], error) {
+		return c.Groups(ctx, limit, cursor)
+	})
+	for _, g := range groups {
+		for _, m := range g.Members {
+			if s.groups[m.Job] == nil || !g.State.Over() {
+				s.groups[m.Job] = &g
 			}
 		}
-		if cursor = page.Next; cursor == "" {
-			return nil
-		}
 	}
+	return err
 }
 
 // skipChangedJobs drops the plans that would replace a change made since their job got the same spec.
@@ -97,7 +93,7 @@ func (s *fleetStart) skipChangedJobs(ctx context.Context, c *client.Client) erro
 		if job == nil || planned.err != nil || planned.plan.Action == api.PlanNone {
 			continue
 		}
-		deploys, err := c.Deploys(ctx, key, fleetPageSize, "")
+		deploys, err := c.Deploys(ctx, key, maxDeploysChecked, "")
 		if isNotFound(err) {
 			continue // its request will report the removal
 		}
@@ -224,3 +220,6 @@ func (s *fleetStart) failedAt(p *api.Plan) time.Time {
 	}
 	return time.Time{}
 }
+
+// maxDeploysChecked is the largest page, which holds all deploys that the live state keeps of a job.
+const maxDeploysChecked = 1000

@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/await"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -33,7 +34,7 @@ func groupListCommand(a *app) *cobra.Command {
 			return listGroups(cmd.Context(), a.output, c, limit)
 		}),
 	}
-	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
+	addLimitFlag(c, &limit)
 	return c
 }
 
@@ -69,13 +70,13 @@ func groupShowCommand(a *app) *cobra.Command {
 }
 
 func listGroups(ctx context.Context, o *output, c *client.Client, limit int) error {
-	groups, err := fetchNewest(limit, func(limit int, cursor string) (*api.Page[api.DeployGroup], error) {
+	groups, err := paging.First(limit, func(limit int, cursor string) (*api.Page[api.DeployGroup], error) {
 		return c.Groups(ctx, limit, cursor)
 	})
 	if err != nil {
 		return err
 	}
-	return list(o, groups, "No deploy groups. `perigee deploy` creates one for a file with several jobs.",
+	return listPart(o, groups, "No deploy groups. `perigee deploy` creates one for a file with several jobs.",
 		[]string{"GROUP", "STATE", "JOBS", "BY", "BEGAN", "TOOK", "NOTE"}, func(g api.DeployGroup) []string {
 			return []string{g.ID, o.state(string(g.State)), fmt.Sprint(len(g.Members)), g.Author,
 				o.ago(g.CreatedAt) + " ago",

@@ -15,6 +15,8 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
+	"github.com/perigee-sched/perigee/internal/english"
 )
 
 func deployNoun(a *app) *cobra.Command {
@@ -72,28 +74,49 @@ func deployListCommand(a *app) *cobra.Command {
 		Use: "list JOB", Short: "List a job's deploys, newest first", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			deploys, err := fetchNewest(limit, func(limit int, cursor string) (*api.Page[api.Deploy], error) {
-				return c.Deploys(cmd.Context(), args[0], limit, cursor)
-			})
+			deploys, err := fetchDeploys(cmd.Context(), c, args[0], limit)
 			if err != nil {
 				return err
 			}
 			return listDeploys(a.output, deploys)
 		}),
 	}
-	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
+	addLimitFlag(c, &limit)
 	c.Flags().BoolVar(&a.wide, "wide", false, "also list specs, links and reasons")
 	return c
 }
 
-func listDeploys(o *output, deploys []api.Deploy) error {
+// fetchDeploys returns the newest n deploys of a job that the live state has. Their numbers tell how many are left out.
+func fetchDeploys(ctx context.Context, c *client.Client, job string, n int) (paging.List[api.Deploy], error) {
+	hasHistory := false
+	l, err := paging.First(n, func(limit int, cursor string) (*api.Page[api.Deploy], error) {
+		page, err := c.Deploys(ctx, job, limit, cursor)
+		hasHistory = err == nil && page.Older != ""
+		return page, err
+	})
+	if err != nil || len(l.Items) == 0 || l.HasMore {
+		return l, err
+	}
+	expired := int(l.Items[0].Number) - len(l.Items) - l.Omitted
+	switch {
+	case expired > 0 && hasHistory:
+		l.Omitted += expired
+		l.Advice = fmt.Sprintf("`perigee history deploy list --job %s -n -1` lists all that have ended", job)
+	case expired > 0:
+		l.Missing = append(l.Missing, english.Plural(expired, "earlier deploy is", "earlier deploys are")+
+			" no longer kept, since the cluster has no history")
+	}
+	return l, nil
+}
+
+func listDeploys(o *output, deploys paging.List[api.Deploy]) error {
 	header := []string{"DEPLOY", "STATE", "KIND", "BY", "BEGAN", "TOOK", "MESSAGE"}
 	if o.wide {
 		header = []string{
 			"DEPLOY", "STATE", "KIND", "BY", "BEGAN", "TOOK", "SPEC", "GROUP", "LINKS", "MESSAGE", "REASON",
 		}
 	}
-	return list(o, deploys, "No deploys.", header, func(d api.Deploy) []string {
+	return listPart(o, deploys, "No deploys.", header, func(d api.Deploy) []string {
 		row := []string{fmt.Sprint(d.Number), o.state(string(d.State)), deployKind(&d), d.Author,
 			o.ago(d.CreatedAt) + " ago",
 			o.elapsed(&d.CreatedAt, d.EndedAt)}

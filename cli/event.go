@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +19,7 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/jobpattern"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func shortType(e *api.Event) string { return strings.TrimPrefix(e.Type, api.EventPrefix) }
@@ -32,7 +31,6 @@ func eventNoun(a *app) *cobra.Command {
 func eventListCommand(a *app) *cobra.Command {
 	var f client.EventFilter
 	var follow bool
-	var last int
 	var since string
 	c := &cobra.Command{
 		Use: "list [JOB]", Short: "Show past events, or follow new ones", Args: cobra.MaximumNArgs(1),
@@ -50,28 +48,32 @@ func eventListCommand(a *app) *cobra.Command {
 			}
 			warnUnknownTypes(a.output, f.Type)
 			a.outages.isFollowing = follow
-			if follow && !cmd.Flags().Changed("last") {
-				last = 0
+			isLimitGiven := cmd.Flags().Changed("last")
+			switch {
+			case f.After != "":
+				f.Last = 0
+			case since != "" && !isLimitGiven:
+				f.Last = paging.NoLimit
+			case follow && !isLimitGiven:
+				f.Last = 0
 			}
-			past := backlog{last: last}
+			f.Last = max(f.Last, paging.NoLimit)
 			if since != "" {
 				ago, err := parseAgo(since)
 				if err != nil {
 					return err
 				}
-				past.from = a.now().Add(-ago)
-				if !cmd.Flags().Changed("last") {
-					past.last = math.MaxInt
-				}
-				a.notice("schedulers keep only recent events: `perigee history event list --since %s` has all", since)
+				f.From = a.now().Add(-ago)
+				a.noteExtent(paging.Extent{Missing: []string{
+					"schedulers keep only recent events: `perigee history event list --since " + since + "` has all"}})
 			}
-			return showEvents(cmd.Context(), a.output, c, f, past, follow)
+			return showEvents(cmd.Context(), a.output, c, f, follow)
 		}),
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "follow new events")
 	c.Flags().BoolVarP(&follow, "watch", "w", false, "the same as --follow")
 	c.Flags().StringVar(&since, "since", "", "only events within this `duration`: 30m, 3h")
-	c.Flags().IntVarP(&last, "last", "n", 50, "start with this many past events (0 with -f)")
+	c.Flags().IntVarP(&f.Last, "last", "n", 50, "start with this many past events; -1 for all (0 with -f)")
 	c.Flags().StringVar(&f.Team, "team", "", "only this team")
 	c.Flags().StringVar(&f.Job, "job", "", "only jobs that match a pattern, such as web/devel/*")
 	c.Flags().StringVar(&f.Type, "type", "", "only event types that match patterns, such as task.*,deploy.failed")
@@ -80,32 +82,14 @@ func eventListCommand(a *app) *cobra.Command {
 	return c
 }
 
-// backlog selects past events.
-type backlog struct {
-	last int
-	from time.Time
-}
-
-func showEvents(ctx context.Context, o *output, c *client.Client, f client.EventFilter, b backlog, follow bool) error {
-	switch {
-	case f.After != "" && follow:
-		b.last = 0 // following includes the backlog
-	case f.After != "":
-		b.last = math.MaxInt
-	case b.last > 0:
-		var err error
-		f.After, err = oldestEventID(ctx, c)
-		if err != nil {
-			return err
-		}
-	}
+func showEvents(ctx context.Context, o *output, c *client.Client, f client.EventFilter, follow bool) error {
 	stream, err := c.Events(ctx, f)
 	if err != nil {
 		return err
 	}
 	defer func() { stream.Close() }()
-	if b.last > 0 {
-		if err := printBacklog(ctx, o, stream, b); err != nil {
+	if f.Last != 0 || f.After != "" && !follow { // otherwise following includes the backlog, and outlasts a failover
+		if err := printBacklog(ctx, o, stream); err != nil {
 			return err
 		}
 	}
@@ -161,19 +145,6 @@ func warnUnknownTypes(o *output, patterns string) {
 	}
 }
 
-// oldestEventID returns the ID from which all retained events can be read. It requests an invalid ID, and the error
-// response contains the oldest valid one.
-func oldestEventID(ctx context.Context, c *client.Client) (string, error) {
-	s, err := c.Events(ctx, client.EventFilter{After: "none-0-0"})
-	if id := resumeIDFromError(err); id != "" {
-		return id, nil
-	}
-	if err == nil {
-		s.Close()
-	}
-	return "", err
-}
-
 // resumeIDFromError returns the oldest ID to resume from, according to an error response, or "".
 func resumeIDFromError(err error) string {
 	var p *api.Problem
@@ -184,25 +155,29 @@ func resumeIDFromError(err error) string {
 	return ""
 }
 
-// printBacklog prints the last past events of a stream.
-func printBacklog(ctx context.Context, o *output, stream *client.Events, b backlog) error {
-	var past []api.Event
+// printBacklog prints the past events of a stream, or nothing if it cannot read all of them.
+func printBacklog(ctx context.Context, o *output, stream *client.Events) error {
+	past := paging.List[api.Event]{Omitted: stream.Omitted(), Advice: paging.RaiseLimit}
 	for e, err := range stream.Backlog(ctx) {
 		if err != nil {
 			return err
 		}
-		if !e.Time.Before(b.from) {
-			past = append(past, e)
-		}
-		if len(past) > b.last {
-			past = past[1:]
-		}
+		past.Items = append(past.Items, e)
 	}
-	for i := range past {
-		if err := printEvent(o, &past[i]); err != nil {
+	return printEvents(o, past, "")
+}
+
+// printEvents is showList for events, which have a line each in JSON too. emptyMsg may be "".
+func printEvents(o *output, events paging.List[api.Event], emptyMsg string) error {
+	if len(events.Items) == 0 && emptyMsg != "" && !o.isJSON() {
+		o.println(events.EmptyMessage(emptyMsg))
+	}
+	for i := range events.Items {
+		if err := printEvent(o, &events.Items[i]); err != nil {
 			return err
 		}
 	}
+	o.noteExtent(events.Extent)
 	return nil
 }
 

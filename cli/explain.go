@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -32,7 +33,7 @@ shows what its unfinished runs wait for.`,
 			if err != nil {
 				return err
 			}
-			return a.show(e, func() {
+			return a.showPart(e, e.extent(a.isJSON()), func() {
 				e.readFailureOutput(cmd.Context(), c)
 				printExplanation(a.output, e)
 			})
@@ -49,6 +50,8 @@ type explanation struct {
 	NotReady []api.Task `json:"not_ready"`
 	// Troubled tasks are running, but a check, a sidecar or a port has a problem.
 	Troubled []api.Task `json:"troubled,omitempty"`
+	// Omitted counts the tasks of runs that the scheduler has left out of these lists.
+	Omitted api.OmittedTasks `json:"omitted,omitzero"`
 	// LastFailure has the last failure of each instance or run shown, by its name.
 	LastFailure map[string]api.Task `json:"last_failure,omitempty"`
 	// LastEnd is like LastFailure, but includes tasks that were lost because of the cluster, which do not count as
@@ -76,6 +79,17 @@ type explanation struct {
 	sharedHost   string              // see describeSharedHost
 	tails        map[string][]string // the last output of failed tasks, by ID
 	deployLog    []string            // likewise for the latest deploy, unless tails has one of its tasks
+	historyErr   error               // why the last run is unknown
+}
+
+// extent returns what the explanation leaves out. Its text counts the omitted tasks itself.
+func (e *explanation) extent(isJSON bool) paging.Extent {
+	extent := paging.Extent{Missing: paging.MissingHistory("runs", e.historyErr)}
+	if isJSON {
+		extent.Omitted = e.Omitted.Delayed + e.Omitted.Changing + e.Omitted.Troubled
+		extent.Advice = "`perigee task list " + e.Job.Job + "` lists all tasks"
+	}
+	return extent
 }
 
 // readFailureOutput reads the output of the first task that is being replaced, and that of a failed deploy.
@@ -152,8 +166,7 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		hasRunSince: map[string]bool{},
 		LastEnd:     map[string]api.Task{},
 
-		Containerizers: map[api.Containerizer]int{},
-		serving:        map[string]bool{},
+		serving: map[string]bool{},
 	}
 	var err error
 	e.Job, err = c.Job(ctx, name)
@@ -169,15 +182,14 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		e.Autoscale, _ = c.AutoscaleEvaluation(ctx, name) // a new leader has none, and the job has the rest
 	}
 	e.Pending = append(e.Pending, e.Job.Pending...)
-	tasks, err := tasksOfJob(ctx, c, name, true)
+	summary, err := c.TaskSummary(ctx, name)
 	if err != nil {
 		return nil, err
 	}
+	tasks := summary.Tasks
+	e.Omitted, e.Containerizers = summary.Omitted, summary.Containerizers
 	now := time.Now()
 	for _, t := range tasks {
-		if t.EndedAt == nil && t.Containerizer != "" {
-			e.Containerizers[t.Containerizer]++
-		}
 		if t.Ready {
 			e.serving[targetName(&t)] = true
 		}
@@ -211,6 +223,7 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		if err != nil {
 			return nil, err
 		}
+		e.historyErr = page.HistoryErr
 		if len(page.Items) > 0 && (page.Items[0].State != "succeeded" || page.Items[0].Memory != 0) {
 			e.LastRun = &page.Items[0]
 		}
@@ -285,7 +298,7 @@ func printExplanation(o *output, e *explanation) {
 		last := e.LastEnd[targetName(&t)]
 		return last.State != "failed" || last.Deploy != t.Deploy
 	})
-	explainTasks(o, e, retrying, "are pending after a failure", func(*api.Task) string {
+	explainTasks(o, e, retrying, e.Omitted.Retrying, "are pending after a failure", func(*api.Task) string {
 		return "is pending after a failure"
 	})
 	if j.Unannounced != "" {
@@ -293,12 +306,12 @@ func printExplanation(o *output, e *explanation) {
 	}
 	unexplained := 0
 	if len(e.Pending) == 0 && !j.Paused {
-		unexplained = max(j.Tasks.Pending-len(e.Waiting), 0)
+		unexplained = max(j.Tasks.Pending-len(e.Waiting)-e.Omitted.Delayed, 0)
 	}
 	if unexplained > 0 {
 		printLine("%s pending; the reason is not known yet.", english.Plural(unexplained, "task is", "tasks are"))
 	}
-	explainTasks(o, e, e.Waiting, "are waiting to restart", func(t *api.Task) string {
+	explainTasks(o, e, e.Waiting, e.Omitted.Delayed, "are waiting to restart", func(t *api.Task) string {
 		delay := shortDuration(t.NotBefore.Sub(o.now()) + time.Second)
 		switch n := e.failedStarts[targetName(t)]; {
 		case t.Throttled:
@@ -314,10 +327,11 @@ func printExplanation(o *output, e *explanation) {
 		return fmt.Sprintf("is in crash loop backoff: it restarts in %s", delay)
 	})
 	printBackoffHint(o, e)
-	explainTasks(o, e, e.NotReady, "are not ready", func(t *api.Task) string {
+	explainTasks(o, e, e.NotReady, e.Omitted.Changing, "are not ready", func(t *api.Task) string {
 		return "is not ready: " + notReadyReason(o, j, t)
 	})
-	explainTasks(o, e, e.Troubled, "are running with a failing check, sidecar or port", func(t *api.Task) string {
+	const troubledPhrase = "are running with a failing check, sidecar or port"
+	explainTasks(o, e, e.Troubled, e.Omitted.Troubled, troubledPhrase, func(t *api.Task) string {
 		return "is running, but " + processProblem(t)
 	})
 	if r := e.LastRun; r != nil {
@@ -361,8 +375,10 @@ func printBackoffHint(o *output, e *explanation) {
 const maxTasksExplained = 10
 
 // explainTasks prints a line for each of up to maxTasksExplained tasks, those with earlier failures first. It
-// summarizes the remaining ones by their number and restPhrase.
-func explainTasks(o *output, e *explanation, tasks []api.Task, restPhrase string, describe func(*api.Task) string) {
+// summarizes the remaining ones, and those that the scheduler has omitted, by their number and restPhrase.
+func explainTasks(
+	o *output, e *explanation, tasks []api.Task, omitted int, restPhrase string, describe func(*api.Task) string,
+) {
 	tasks = e.replacementsFirst(tasks)
 	shown := min(len(tasks), maxTasksExplained)
 	for i := range tasks[:shown] {
@@ -373,7 +389,7 @@ func explainTasks(o *output, e *explanation, tasks []api.Task, restPhrase string
 		o.printf("%s %s.\n", subject, describe(&tasks[i]))
 		printLastEnd(o, e, &tasks[i])
 	}
-	if more := len(tasks) - shown; more > 0 {
+	if more := len(tasks) - shown + omitted; more > 0 {
 		o.printf("%d more %s: `perigee task list %s` lists them.\n", more, restPhrase, e.Job.Job)
 	}
 }

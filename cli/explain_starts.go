@@ -9,7 +9,7 @@ import (
 )
 
 // countFailedStarts counts the latest consecutive tasks that failed to start, by the name of their instance or run.
-// tasks are all tasks of a job, oldest first.
+// tasks are those of an api.TaskSummary.
 //
 // A run's tasks that failed to start are not listed, but their replacement inherits their timeline. Reading it takes a
 // request, so only the waiting runs that are shown are counted.

@@ -53,6 +53,11 @@ func (r *fakeAPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		r.keys = append(r.keys, key)
 	}
 	response, ok := r.responses[q.Method+" "+q.URL.Path]
+	if job, isSummary := strings.CutSuffix(q.URL.Path, "/task-summary"); isSummary && !ok {
+		response, ok = r.responses["GET "+job+"/tasks"]
+		page, _ := response.(api.Page[api.Task])
+		response = api.TaskSummary{Tasks: page.Items}
+	}
 	r.mu.Unlock()
 	if !ok {
 		response, ok = emptyCluster[q.Method+" "+q.URL.Path]

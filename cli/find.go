@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func findCommand(a *app) *cobra.Command {
@@ -23,15 +23,12 @@ message, author, link or Git hash. All words must match. The best matches come f
 			if err != nil {
 				return err
 			}
-			err = list(a.output, found.Items,
+			matches := paging.List[api.SearchResult]{Items: found.Items, HasMore: found.More, Advice: "add a word"}
+			return listPart(a.output, matches,
 				"Nothing matches. Older records are in the history: see `perigee history --help`.",
 				[]string{"KIND", "NAME", "STATE", "MATCHED", "ABOUT"}, func(r api.SearchResult) []string {
 					return []string{string(r.Kind), r.Title, a.state(r.State), r.Matched, r.Detail}
 				})
-			if found.More && !a.isJSON() {
-				fmt.Fprintln(a.Err, "There are more matches: add a word.")
-			}
-			return err
 		}),
 	}
 }

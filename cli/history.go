@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -55,6 +56,7 @@ type historyFlags struct {
 	from, to, since string
 	states, types   string
 	parameters      []string
+	limit           int
 }
 
 func (p *historyFlags) add(c *cobra.Command) {
@@ -64,7 +66,7 @@ func (p *historyFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&p.from, "from", "", "only records that ended at this `time` or later")
 	c.Flags().StringVar(&p.to, "to", "", "only records that began before this `time`")
 	c.Flags().StringVar(&p.since, "since", "", "only records that ended within this `duration`: 30m, 3h, 7d")
-	c.Flags().IntVarP(&p.f.Limit, "limit", "n", 20, "list at most this many")
+	addLimitFlag(c, &p.limit)
 }
 
 // filter returns the filter that the flags specify.
@@ -87,9 +89,6 @@ func (p *historyFlags) filter(now time.Time) (f api.HistoryFilter, err error) {
 			return f, exit.Usagef("--since and --from exclude each other: leave one out")
 		}
 		f.From = now.Add(-ago)
-	}
-	if f.Limit < 1 {
-		return f, exit.Usagef("-n must be at least 1")
 	}
 	f.States, f.Types = strict.Split(p.states), strict.Split(p.types)
 	f.Parameters, err = parsePairs("--param", "NAME=VALUE", p.parameters)
@@ -124,30 +123,28 @@ func parseAgo(text string) (time.Duration, error) {
 	return d.Std(), nil
 }
 
-// fetchHistory reads pages until it has the requested number of items.
-func fetchHistory[T any](ctx context.Context, c *client.Client, f api.HistoryFilter,
-	get func(
-		*client.Client, context.Context, api.HistoryFilter,
-	) (*api.HistoryPage[T], error)) ([]T, *api.HistoryPage[T], error) {
-	items, want := []T{}, f.Limit
-	for {
-		f.Limit = min(want-len(items), 1000)
+// fetchHistory returns the first n records that match.
+func fetchHistory[T any](ctx context.Context, o *output, c *client.Client, f api.HistoryFilter, n int,
+	get func(*client.Client, context.Context, api.HistoryFilter) (*api.HistoryPage[T], error),
+) (paging.List[T], error) {
+	var extent api.HistoryExtent
+	l, err := paging.First(n, func(limit int, cursor string) (*api.Page[T], error) {
+		f.Limit, f.Cursor = limit, cursor
 		page, err := get(c, ctx, f)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		items = append(items, page.Items...)
-		f.Cursor = page.Next
-		if f.Cursor == "" || len(items) >= want {
-			return items, page, nil
-		}
-	}
+		extent = page.History
+		return &api.Page[T]{Items: page.Items, Next: page.Next}, nil
+	})
+	l.Missing = append(l.Missing, missingFromHistory(o, extent)...)
+	return l, err
 }
 
 // historyListCommand sets up c to list the history records that get returns.
 func historyListCommand[T any](a *app, c *cobra.Command, p *historyFlags,
 	get func(*client.Client, context.Context, api.HistoryFilter) (*api.HistoryPage[T], error),
-	print func(*output, []T) error) *cobra.Command {
+	print func(*output, paging.List[T]) error) *cobra.Command {
 	c.Args = cobra.NoArgs
 	p.add(c)
 	_, listsTasks := any(new(T)).(*api.Task)
@@ -156,14 +153,13 @@ func historyListCommand[T any](a *app, c *cobra.Command, p *historyFlags,
 		if err != nil {
 			return err
 		}
-		items, last, err := fetchHistory(cmd.Context(), cl, f, get)
+		items, err := fetchHistory(cmd.Context(), a.output, cl, f, p.limit, get)
 		if err != nil {
 			return err
 		}
 		if err := print(a.output, items); err != nil {
 			return err
 		}
-		printExtentNotes(a.output, last.History, last.Next != "", f)
 		if f.Agent != "" && listsTasks && !a.isJSON() {
 			return printLiveTasksNote(cmd.Context(), a.output, cl, f)
 		}
@@ -172,14 +168,9 @@ func historyListCommand[T any](a *app, c *cobra.Command, p *historyFlags,
 	return c
 }
 
-// printExtentNotes prints notes about records that may be missing from a list because of its limit, lag or gaps.
-func printExtentNotes(o *output, h api.HistoryExtent, more bool, f api.HistoryFilter) {
-	note := func(format string, args ...any) {
-		fmt.Fprintln(o.Err, "note:", plain.Line(fmt.Sprintf(format, args...)))
-	}
-	if more && !o.isJSON() {
-		note("there are more: use -n to list more than %d", f.Limit)
-	}
+// missingFromHistory describes the records that history may lack because of its lag or its gaps.
+func missingFromHistory(o *output, h api.HistoryExtent) (notes []string) {
+	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	if h.Problem != "" {
 		note("the history of this scheduler is not up to date: %s", h.Problem)
 	} else if h.Behind.Std() > 10*time.Second {
@@ -198,6 +189,7 @@ func printExtentNotes(o *output, h api.HistoryExtent, more bool, f api.HistoryFi
 		note("history has a gap %s to %s (after event %s, up to %s): the events between are missing, and tasks, "+
 			"runs and deploys that ended then may be", from, o.clock(g.To), g.After, g.Through)
 	}
+	return notes
 }
 
 // maxLiveTasksNamed is the maximum number of tasks that printLiveTasksNote names.
@@ -209,13 +201,11 @@ func printLiveTasksNote(ctx context.Context, o *output, c *client.Client, f api.
 	var names []string
 	count := 0
 	for _, filter := range []client.TaskFilter{{Host: f.Agent}, {Agent: f.Agent}} {
-		for t, err := range client.All(func(cursor string) (*api.Page[api.Task], error) {
-			filter.Cursor, filter.Limit = cursor, 1000
-			return c.Tasks(ctx, filter)
-		}) {
-			if err != nil {
-				return err
-			}
+		tasks, err := listTasks(ctx, c, filter)
+		if err != nil {
+			return err
+		}
+		for _, t := range tasks {
 			if t.LaunchedAt == nil || !f.To.IsZero() && !t.LaunchedAt.Before(f.To) {
 				continue
 			}
@@ -254,5 +244,5 @@ func printHistory(o *output, h *api.HistoryState) {
 	}
 	facts.addField("size", formatSize(api.Bytes(h.Bytes)))
 	facts.print()
-	printExtentNotes(o, h.HistoryExtent, false, api.HistoryFilter{})
+	o.noteExtent(paging.Extent{Missing: missingFromHistory(o, h.HistoryExtent)})
 }

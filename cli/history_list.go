@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 const noHistoryFormat = "No matching %s in history."
@@ -24,8 +25,10 @@ func pastTasksCommand(a *app) *cobra.Command {
 		"only these states, separated by commas: finished, failed, killed, lost")
 	c.Flags().StringVar(&p.f.Text, "text", "", "only with all of these words in the error")
 	c.Flags().StringVar(&p.f.Run, "run", "", "only this run of the job in --job")
-	return historyListCommand(a, c, p, (*client.Client).PastTasks, func(o *output, tasks []api.Task) error {
-		return list(o, tasks, fmt.Sprintf(noHistoryFormat, "task"), []string{"TASK", "OF", "STATE", "HOST", "BEGAN",
+	return historyListCommand(a, c, p, (*client.Client).PastTasks, func(
+		o *output, tasks paging.List[api.Task],
+	) error {
+		return listPart(o, tasks, fmt.Sprintf(noHistoryFormat, "task"), []string{"TASK", "OF", "STATE", "HOST", "BEGAN",
 			"ENDED", "TOOK", "MEMORY", "OF", "CPUS", "OF", "WHY"}, func(t api.Task) []string {
 			began := cmp.Or(t.LaunchedAt, &t.CreatedAt)
 			return []string{
@@ -46,13 +49,15 @@ func pastRunsCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&p.f.Text, "text", "", "only with all of these words in the error")
 	c.Flags().StringVar(&p.f.Actor, "by", "", "only started by this user")
 	c.Flags().StringVar(&p.f.Group, "group", "", "only runs in this group")
-	return historyListCommand(a, c, p, (*client.Client).PastRuns, func(o *output, runs []api.Run) error {
+	return historyListCommand(a, c, p, (*client.Client).PastRuns, func(
+		o *output, runs paging.List[api.Run],
+	) error {
 		header := []string{"RUN", "STATE", "DEPLOY", "ATTEMPTS", "BEGAN", "ENDED", "TOOK", "BY", "PARAMETERS"}
-		sized := slices.ContainsFunc(runs, func(r api.Run) bool { return r.Resources != nil })
+		sized := slices.ContainsFunc(runs.Items, func(r api.Run) bool { return r.Resources != nil })
 		if sized {
 			header = append(header, "RESOURCES")
 		}
-		return list(o, runs, fmt.Sprintf(noHistoryFormat, "run"), append(header, "WHY"), func(r api.Run) []string {
+		return listPart(o, runs, fmt.Sprintf(noHistoryFormat, "run"), append(header, "WHY"), func(r api.Run) []string {
 			row := []string{r.Job + "/" + r.ID, o.state(r.State), fmt.Sprint(r.Deploy), fmt.Sprint(r.Attempts),
 				o.clock(r.CreatedAt), o.optionalClock(r.EndedAt),
 				o.elapsed(r.StartedAt, r.EndedAt), r.RequestedBy, formatPairs(r.Parameters)}
@@ -71,8 +76,10 @@ func pastDeploysCommand(a *app) *cobra.Command {
 		"only these states, separated by commas: succeeded, failed, superseded, rolled_back, cancelled")
 	c.Flags().StringVar(&p.f.Text, "text", "", "only with all of these words in the message or reason")
 	c.Flags().StringVar(&p.f.Actor, "by", "", "only by this author")
-	return historyListCommand(a, c, p, (*client.Client).PastDeploys, func(o *output, deploys []api.Deploy) error {
-		return list(o, deploys, fmt.Sprintf(noHistoryFormat, "deploy"),
+	return historyListCommand(a, c, p, (*client.Client).PastDeploys, func(
+		o *output, deploys paging.List[api.Deploy],
+	) error {
+		return listPart(o, deploys, fmt.Sprintf(noHistoryFormat, "deploy"),
 			[]string{"JOB", "DEPLOY", "STATE", "KIND", "BY", "BEGAN", "ENDED", "MESSAGE"}, func(d api.Deploy) []string {
 				return []string{d.Job, fmt.Sprint(d.Number), o.state(string(d.State)), deployKind(&d), d.Author,
 					o.clock(d.CreatedAt), o.optionalClock(d.EndedAt),
@@ -90,16 +97,10 @@ func pastEventsCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&p.f.Task, "task", "", "only about this task")
 	c.Flags().StringVar(&p.f.Run, "run", "", "only about this run")
 	c.Flags().StringVar(&p.f.Object, "object", "", "only about the webhook, token or deploy group with this ID")
-	return historyListCommand(a, c, p, (*client.Client).PastEvents, func(o *output, events []api.Event) error {
-		if len(events) == 0 && !o.isJSON() {
-			o.printf(noHistoryFormat+"\n", "event")
-		}
-		for i := range events {
-			if err := printEvent(o, &events[i]); err != nil {
-				return err
-			}
-		}
-		return nil
+	return historyListCommand(a, c, p, (*client.Client).PastEvents, func(
+		o *output, events paging.List[api.Event],
+	) error {
+		return printEvents(o, events, fmt.Sprintf(noHistoryFormat, "event"))
 	})
 }
 
@@ -128,14 +129,15 @@ func pastRunCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var tasks []api.Task
+			var tasks paging.List[api.Task]
 			if !a.isJSON() {
-				if tasks, _, err = fetchHistory(cmd.Context(), c,
-					api.HistoryFilter{Job: run.Job, Run: run.ID, Limit: 1000}, (*client.Client).PastTasks); err != nil {
+				f := api.HistoryFilter{Job: run.Job, Run: run.ID}
+				tasks, err = fetchHistory(cmd.Context(), a.output, c, f, paging.NoLimit, (*client.Client).PastTasks)
+				if err != nil {
 					return err
 				}
 			}
-			return a.show(run, func() { printPastRun(a.output, run, tasks) })
+			return a.showPart(run, tasks.Extent, func() { printPastRun(a.output, run, tasks.Items) })
 		})}
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/layout"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/buildname"
 	"github.com/perigee-sched/perigee/internal/english"
 )
@@ -104,8 +104,8 @@ func listJobs(ctx context.Context, c *client.Client, f client.JobFilter) ([]api.
 		jobs, err := listJobs(ctx, c, f)
 		return slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Health != health }), err
 	}
-	jobs, err := allPages(func(cursor string) (*api.Page[api.Job], error) {
-		f.Cursor = cursor
+	jobs, err := paging.All(func(limit int, cursor string) (*api.Page[api.Job], error) {
+		f.Cursor, f.Limit = cursor, limit
 		return c.Jobs(ctx, f)
 	})
 	if err != nil || !slices.ContainsFunc(jobs, func(j api.Job) bool { return len(j.Pending) > 0 }) {
@@ -132,40 +132,6 @@ func problemHealths() (words []string) {
 		}
 	}
 	return words
-}
-
-// allPages collects all pages of a list.
-func allPages[T any](get func(cursor string) (*api.Page[T], error)) ([]T, error) {
-	items := []T{}
-	for item, err := range client.All(get) {
-		if err != nil {
-			return nil, err
-		}
-		items = append(items, item)
-	}
-	return items, nil
-}
-
-// fetchNewest reads n items, page by page. 0 means a single page.
-func fetchNewest[T any](n int, get func(limit int, cursor string) (*api.Page[T], error)) ([]T, error) {
-	switch {
-	case n < 0:
-		return nil, exit.Usagef("-n must not be negative")
-	case n == 0:
-		n = 100
-	}
-	items := []T{}
-	for item, err := range client.All(func(cursor string) (*api.Page[T], error) {
-		return get(min(n-len(items), 1000), cursor)
-	}) {
-		if err != nil {
-			return nil, err
-		}
-		if items = append(items, item); len(items) == n {
-			break
-		}
-	}
-	return items, nil
 }
 
 const noJobs = "No matching jobs. `perigee deploy FILE` creates one, and `perigee init` writes a file."

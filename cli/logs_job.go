@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 // jobLogReader prints a log that the scheduler merges from the tasks of a job, or of one of its instances or runs.
@@ -23,6 +24,7 @@ type jobLogReader struct {
 	options    client.JobLogOptions
 	positions  map[string]string     // where to continue the logs of tasks, by TASK:STREAM
 	writers    map[string]*logWriter // by TASK:STREAM
+	printed    int                   // how many lines
 }
 
 // jobReader returns a reader for the selected lines, in the order in which they were written.
@@ -81,10 +83,18 @@ func (j *jobLogReader) startAt(task, position string) {
 
 // read prints the log until it ends.
 func (j *jobLogReader) read(ctx context.Context) error {
-	if !j.options.Follow {
-		return j.print(ctx)
+	if j.options.Follow {
+		return withReconnect(ctx, func() error { return j.print(ctx) })
 	}
-	return withReconnect(ctx, func() error { return j.print(ctx) })
+	if err := j.print(ctx); err != nil {
+		return err
+	}
+	// The scheduler stops its search at the limit, so it does not know whether there are more.
+	if limit := j.options.Lines; limit > 0 && j.printed >= limit {
+		j.noteExtent(paging.Extent{Missing: []string{fmt.Sprintf(
+			"%s may have more lines that match: these are the last %d, and %s", j.job, limit, paging.RaiseLimit)}})
+	}
+	return nil
 }
 
 // print prints lines until the log or the connection ends.
@@ -112,7 +122,7 @@ func (j *jobLogReader) add(out []byte, l *api.JobLogLine) []byte {
 		name = fmt.Sprintf("%s/%d", j.job, *l.Instance)
 	}
 	if l.Note != "" {
-		if !j.isJSON() && (!j.quiet || !l.Lifecycle) {
+		if !l.Lifecycle || !j.isJSON() && !j.quiet { // the other notes say which lines are missing
 			fmt.Fprintln(j.Err, j.paint(dim, plain.Line(name+": "+l.Note)))
 		}
 		if l.Ended { // after a reconnect, do not read this log again
@@ -139,5 +149,8 @@ func (j *jobLogReader) add(out []byte, l *api.JobLogLine) []byte {
 		j.writers[key] = j.streamWriter(j.writer(l.Task, name, j.withPrefix), l.Stream)
 	}
 	j.positions[key] = l.Place
+	if !l.Partial {
+		j.printed++
+	}
 	return j.route(out, j.writers[key], &l.LogLine)
 }

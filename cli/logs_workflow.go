@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -95,8 +96,8 @@ func findItem(ctx context.Context, c *client.Client, job, run, task, name string
 }
 
 func allItems(ctx context.Context, c *client.Client, job, run, task string) ([]api.ItemProgress, error) {
-	return allPages(func(cursor string) (*api.Page[api.ItemProgress], error) {
-		return c.TaskItems(ctx, job, run, task, client.ItemFilter{Cursor: cursor, Limit: 1000})
+	return paging.All(func(limit int, cursor string) (*api.Page[api.ItemProgress], error) {
+		return c.TaskItems(ctx, job, run, task, client.ItemFilter{Cursor: cursor, Limit: limit})
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 // maxOutputRequests is how many lists of outputs are fetched at a time.
@@ -61,7 +62,8 @@ func (a *app) groupOutputs(ctx context.Context, c *client.Client, job, group str
 	}
 	missing := g.Runs.Finished() - len(runs)
 	if missing > 0 {
-		if _, err := c.PastRuns(ctx, api.HistoryFilter{Job: job, Group: group, Limit: 1}); isHistoryUnavailable(err) {
+		probe := api.HistoryFilter{Job: job, Group: group, Limit: 1}
+		if _, err := c.PastRuns(ctx, probe); paging.IsHistoryUnavailable(err) {
 			return nil, err
 		}
 		a.warn(fmt.Sprintf("the outputs of group %s are incomplete: %d of its runs are no longer kept", group, missing))

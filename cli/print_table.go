@@ -4,14 +4,6 @@ import (
 	"github.com/perigee-sched/perigee/cli/layout"
 )
 
-// list prints items as a JSON or YAML array, or else as a table. For an empty table it prints emptyMsg.
-func list[T any](o *output, items []T, emptyMsg string, header []string, row func(T) []string) error {
-	if items == nil {
-		items = []T{}
-	}
-	return o.show(items, func() { printList(o, items, emptyMsg, header, row) })
-}
-
 // printList prints items as a table, or emptyMsg if there are none.
 func printList[T any](o *output, items []T, emptyMsg string, header []string, row func(T) []string) {
 	if len(items) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -42,7 +43,9 @@ Autoscalers poll --need every 30 seconds: it prints only the number of machines.
 				}
 				return nil
 			}
-			return a.show(q, func() { printQueue(a.output, q) })
+			extent := paging.Extent{HasMore: q.More,
+				Advice: "these are the largest; `perigee task list --state pending` lists all tasks"}
+			return a.showPart(q, extent, func() { printQueue(a.output, q) })
 		}),
 	}
 	c.Flags().Float64Var(&f.CPUs, "cpus", 0, "CPUs of a new machine; by default as the agent that joined last")
@@ -83,9 +86,6 @@ func printQueue(o *output, q *api.Queue) {
 	printSection(o, q.Groups, []string{"GROUP", "JOB", "TASKS", "OLDEST"}, func(g api.QueuedGroup) []string {
 		return []string{g.Group, g.Job, fmt.Sprint(g.Tasks), g.Oldest.String()}
 	})
-	if q.More {
-		o.println("There are more: these are the largest.")
-	}
 }
 
 // capacityAdvice describes whether more machines would start the pending tasks.
@@ -125,13 +125,15 @@ may be switched off.`,
 			if err != nil {
 				return err
 			}
+			extent := paging.Extent{HasMore: idle.Why == "" && len(idle.Items) == limit, Advice: "-n lists up to 100"}
 			if quiet && !a.isJSON() {
 				for _, g := range idle.Items {
 					a.println(g.Host)
 				}
+				a.noteExtent(extent)
 				return nil
 			}
-			return a.show(idle, func() {
+			return a.showPart(idle, extent, func() {
 				printList(a.output, idle.Items, "No agent can be spared.",
 					[]string{"HOST", "TASKS", "IF IT IS REMOVED"}, func(g api.IdleAgent) []string {
 						return []string{g.Host, fmt.Sprint(g.Tasks), g.Summary}

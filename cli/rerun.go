@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -220,11 +221,8 @@ func tolerateForbidden(o *output, err error) error {
 func printRerunPlan(
 	ctx context.Context, o *output, c *client.Client, runs []api.Run, resources *api.RunResources, ifEmpty string,
 ) error {
-	return o.show(append([]api.Run{}, runs...), func() {
-		printRuns(o, runs, ifEmpty)
-		if len(runs) == 0 {
-			return
-		}
+	return showList(o, paging.List[api.Run]{Items: runs}, ifEmpty, func() {
+		printRuns(o, runs)
 		o.printf("%s would be repeated%s.\n", english.Count(len(runs), "run"), prefixed(" with ", resources.String()))
 		if job := runs[0].Job; isWorkflow(ctx, c, job) {
 			o.printf("`perigee workflow rerun %s/%s --plan` shows which tasks would run.\n", job, runs[0].ID)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func runNoun(a *app) *cobra.Command {
@@ -61,41 +63,7 @@ func runListCommand(a *app) *cobra.Command {
 			if watch {
 				return newRunGroupWatch(a.output, c, args[0], f.Group).follow(cmd.Context())
 			}
-			runs, err := fetchNewest(limit, func(limit int, cursor string) (*api.Page[api.Run], error) {
-				f.Limit, f.Cursor = limit, cursor
-				return c.Runs(cmd.Context(), args[0], f)
-			})
-			if err != nil {
-				return err
-			}
-			emptyMsg := ""
-			if len(runs) == 0 && !a.isJSON() {
-				j, err := c.Job(cmd.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				emptyMsg = fmt.Sprintf("No matching runs of %[1]s. `perigee run %[1]s` starts one.", args[0])
-				f.Cursor, f.Limit = "", 1
-				switch past, err := c.RunsAndPast(cmd.Context(), args[0], f, j.CreatedAt); {
-				case err != nil:
-					return err
-				case past.HistoryErr != nil:
-					emptyMsg = fmt.Sprintf("No recent runs of %s match. Earlier ones are unknown, "+
-						"since the history is unavailable: %v", args[0], past.HistoryErr)
-				case len(past.Items) > 0:
-					emptyMsg = fmt.Sprintf("No recent runs of %[1]s match. "+
-						"`perigee history run list --job %[1]s` lists earlier ones.", args[0])
-				}
-				if j.Kind == api.KindService {
-					emptyMsg = fmt.Sprintf(
-						"%[1]s is a service, which has tasks and no runs: `perigee task list %[1]s` lists them.",
-						args[0])
-				}
-			}
-			return a.show(runs, func() {
-				noteServiceDeploys(cmd.Context(), c, args[0], runs)
-				printRuns(a.output, runs, emptyMsg)
-			})
+			return listRuns(cmd.Context(), a.output, c, args[0], f, limit)
 		}),
 	}
 	c.Flags().StringVar(&f.State, "state", "",
@@ -103,13 +71,40 @@ func runListCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&f.Group, "group", "", "only runs in this group")
 	c.Flags().BoolVarP(&watch, "watch", "w", false,
 		"with --group: follow the group until all its runs have ended; the exit status is 0 if all have succeeded")
-	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
+	addLimitFlag(c, &limit)
 	return c
 }
 
-// printRuns prints runs as a table, or emptyMsg if there are none. Intervals, parameters and resources have a column if
-// a run has any.
-func printRuns(o *output, runs []api.Run, emptyMsg string) {
+// listRuns lists a job's runs: those in the live state, and then those in history.
+func listRuns(ctx context.Context, o *output, c *client.Client, job string, f client.RunFilter, n int) error {
+	j, err := c.Job(ctx, job)
+	if err != nil {
+		return err
+	}
+	runs, err := paging.First(n, func(limit int, cursor string) (*api.Page[api.Run], error) {
+		f.Limit, f.Cursor = limit, cursor
+		page, err := c.RunsAndPast(ctx, job, f, j.CreatedAt)
+		if err != nil {
+			return nil, err
+		}
+		return &page.Page, paging.HistoryUnavailable(page.HistoryErr)
+	})
+	if err != nil {
+		return err
+	}
+	emptyMsg := fmt.Sprintf("No matching runs of %[1]s. `perigee run %[1]s` starts one.", job)
+	if j.Kind == api.KindService {
+		emptyMsg = fmt.Sprintf("%[1]s is a service, which has tasks and no runs: `perigee task list %[1]s` lists them.",
+			job)
+	}
+	return showList(o, runs, emptyMsg, func() {
+		noteServiceDeploys(ctx, c, job, runs.Items)
+		printRuns(o, runs.Items)
+	})
+}
+
+// printRuns prints runs as a table. Intervals, parameters and resources have a column if a run has any.
+func printRuns(o *output, runs []api.Run) {
 	header := []string{"RUN", "STATE", "DEPLOY", "ATTEMPTS", "BEGAN", "TOOK", "BY", "NOTE"}
 	parameters := slices.ContainsFunc(runs, func(r api.Run) bool { return len(r.Parameters) > 0 })
 	if parameters {
@@ -123,7 +118,7 @@ func printRuns(o *output, runs []api.Run, emptyMsg string) {
 	if intervals {
 		header[3] = "DATE" // a workflow's run has no attempts
 	}
-	printList(o, runs, emptyMsg, header, func(r api.Run) []string {
+	printList(o, runs, "", header, func(r api.Run) []string {
 		note := r.Reason
 		if r.Missed > 1 {
 			note = fmt.Sprintf("%d times; %s", r.Missed, note)

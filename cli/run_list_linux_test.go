@@ -3,6 +3,7 @@ package cli_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,8 +19,18 @@ func testRunListWithoutTheHistory(t *testing.T) {
 	w := begin(t, func(c *config.Server) { c.History.URL = "sqlite://" + damaged })
 	const batch = "job: JOB\nkind: batch\ncommand: ./load\nresources: {cpus: 0.1, memory: 64MiB}\n"
 	w.must("deploy", w.jobFile("load", batch))
-	require.Contains(t, w.must("run", "list", "shop/test/load"), "Earlier ones are unknown, since the history is")
 	require.Contains(t, w.run("logs", "shop/test/load").stderr, "the history is unavailable")
+	const missing = "unknown, since the history is unavailable"
+	for _, command := range []string{"run list", "run list -o json", "status", "explain"} {
+		r := w.run(append(strings.Fields(command), "shop/test/load")...)
+		require.Zero(t, r.code, r.stderr)
+		require.Contains(t, r.stderr, missing, command)
+		require.NotContains(t, r.stdout, "No matching", command)
+	}
+	w.must("run", "shop/test/load", "--group", "first")
+	r := w.run("run", "list", "shop/test/load")
+	require.Contains(t, r.stdout, "active")
+	require.Contains(t, r.stderr, missing)
 }
 
 func TestStateAccept_WithoutARefusal(t *testing.T) { bubble.Run(t, testStateAcceptWithoutARefusal) }

@@ -18,6 +18,7 @@ import (
 	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/layout"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -30,7 +31,8 @@ func statusCommand(a *app) *cobra.Command {
 
 On a terminal, the output fits the window, so that the problems stay in sight. If there is
 too little room, problems are shortened to their causes, and lists are cut short: -o wide
-shows all problems, and all tasks of a job. Output to a pipe or a file is never shortened.`,
+shows all problems, and all tasks of a job. Output to a pipe or a file is not shortened,
+except that the tasks of a backlog of more than 100 runs are counted.`,
 		Args:              cobra.MaximumNArgs(1),
 		Example:           "  perigee status web/prod/checkout\n  perigee status --cluster --by zone",
 		ValidArgsFunction: completeJobs(a),
@@ -47,7 +49,7 @@ shows all problems, and all tasks of a job. Output to a pipe or a file is never 
 			if err := checkJob(args[0]); err != nil {
 				return err
 			}
-			s, err := fetchJobStatus(cmd.Context(), c, args[0])
+			s, err := fetchJobStatus(cmd.Context(), c, args[0], a.wide)
 			if err != nil {
 				return err
 			}
@@ -55,7 +57,7 @@ shows all problems, and all tasks of a job. Output to a pipe or a file is never 
 			if err != nil {
 				return err
 			}
-			return a.show(s, func() { printStatus(a.output, s) })
+			return a.showPart(s, s.extent(a.isJSON()), func() { printStatus(a.output, s) })
 		}),
 	}
 	c.Flags().BoolVar(&cluster, "cluster", false,
@@ -64,7 +66,8 @@ shows all problems, and all tasks of a job. Output to a pipe or a file is never 
 	return c
 }
 
-func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStatus, error) {
+// fetchJobStatus returns a job with the scheduler's selection of its tasks, or with all of them.
+func fetchJobStatus(ctx context.Context, c *client.Client, job string, allTasks bool) (*jobStatus, error) {
 	s := &jobStatus{Tasks: []api.Task{}, Failures: []api.Task{}}
 	var err error
 	s.Job, err = c.Job(ctx, job)
@@ -77,11 +80,17 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStat
 			return nil, err
 		}
 	}
-	tasks, err := tasksOfJob(ctx, c, job, true)
+	summary := new(api.TaskSummary)
+	if allTasks {
+		summary.Tasks, err = tasksOfJob(ctx, c, job, true)
+	} else {
+		summary, err = c.TaskSummary(ctx, job)
+	}
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range slices.Backward(tasks) {
+	s.TasksOmitted = summary.Omitted.Total()
+	for _, t := range slices.Backward(summary.Tasks) {
 		switch {
 		case t.EndedAt == nil:
 			s.Tasks = append(s.Tasks, t)
@@ -95,7 +104,7 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStat
 		if err != nil {
 			return nil, err
 		}
-		s.Runs = page.Items
+		s.Runs, s.historyErr = page.Items, page.HistoryErr
 	}
 	if s.Job.Kind == api.KindWorkflow {
 		s.Held = heldTasks(ctx, c, s.Runs)
@@ -105,21 +114,36 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStat
 
 // jobStatus is the output of `status JOB`.
 type jobStatus struct {
-	Job      *api.Job   `json:"job"`
-	Tasks    []api.Task `json:"tasks"`
-	Failures []api.Task `json:"failures"`       // newest first
-	Runs     []api.Run  `json:"runs,omitempty"` // newest first
+	Job   *api.Job   `json:"job"`
+	Tasks []api.Task `json:"tasks"`
+	// TasksOmitted counts the live tasks of runs that Tasks leaves out.
+	TasksOmitted int        `json:"tasks_omitted,omitempty"`
+	Failures     []api.Task `json:"failures"`       // newest first
+	Runs         []api.Run  `json:"runs,omitempty"` // newest first
 	// Held are the started tasks of a workflow's runs that cannot proceed.
 	Held []heldTask `json:"held,omitempty"`
 	// Deploy is the deploy in progress, with its spec.
 	Deploy *api.Deploy `json:"deploy,omitempty"`
 	// Sources are the Git repositories that deploy the job.
 	Sources []api.Repository `json:"sources,omitempty"`
+
+	historyErr error // why Runs may lack earlier ones
+}
+
+// extent returns what the status leaves out. Its text counts the omitted tasks itself, below their table.
+func (s *jobStatus) extent(isJSON bool) paging.Extent {
+	e := paging.Extent{Missing: paging.MissingHistory("runs", s.historyErr)}
+	if isJSON {
+		e.Omitted, e.Advice = s.TasksOmitted, "`perigee task list "+s.Job.Job+"` lists all tasks"
+	}
+	return e
 }
 
 const (
 	maxFailuresShown = 3
 	maxRunsShown     = 5
+	// maxBacklogRows is how many tasks stand for a backlog of runs.
+	maxBacklogRows = 5
 )
 
 // taskSortKey returns a key that sorts tasks by instance, then run, then age.
@@ -165,7 +189,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 	} else if r != nil {
 		summary = append(summary, fmt.Sprintf("last result: %s %s ago", o.state(r.State), o.ago(r.EndedAt)))
 	}
-	if j.Kind == api.KindService {
+	if j.Kind == api.KindService || s.TasksOmitted > 0 {
 		summary = append(summary, summarizeTasks(*j))
 	}
 	o.printf("%s  %s\n", o.paint(bold, j.Job), strings.Join(summary, ", "))
@@ -190,7 +214,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 		o.printf("schedule %s (%s)%s; %s\n", sch.Schedule.Cron, sch.Schedule.Zone,
 			prefixed(": ", cron.Describe(sch.Schedule.Cron)), describeNextRun(o, j))
 	}
-	printLiveTasks(o, j, s.Tasks, maxRows, shown)
+	s.printLiveTasks(o, maxRows, shown)
 	if len(j.Unconfirmed) > 0 {
 		o.println()
 		printUnconfirmed(o, j)
@@ -214,7 +238,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 				runs[i].Reason = ""
 			}
 		}
-		printRuns(o, runs, "")
+		printRuns(o, runs)
 		printHeldTasks(o, s.Held[:min(len(s.Held), maxRows)])
 	}
 	if len(s.Failures) > 0 {
@@ -251,20 +275,32 @@ func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
 	return &short
 }
 
-// printLiveTasks lists at most maxRows tasks. If there are more, those with trouble come first.
-func printLiveTasks(o *output, j *api.Job, tasks []api.Task, maxRows int, shown *shownErrors) {
+// printLiveTasks lists at most maxRows tasks. If there are more, those with trouble come first, and queued runs last.
+func (s *jobStatus) printLiveTasks(o *output, maxRows int, shown *shownErrors) {
+	j, tasks := s.Job, s.Tasks
+	if s.TasksOmitted > 0 {
+		maxRows = min(maxRows, maxBacklogRows)
+	}
 	unconfirmed := unconfirmedNotes(j)
 	header := []string{"RUN", "TASK", "STATE", "ADDRESS", "SINCE", layout.NoteColumn}
 	if j.Kind == api.KindService {
 		header = []string{"INSTANCE", "TASK", "STATE", "READY", "RESTARTS", "ADDRESS", "SINCE", layout.NoteColumn}
 	}
-	omitted := max(len(tasks)-maxRows, 0)
-	if omitted > 0 {
-		isFine := func(t api.Task) bool { return t.Ready && unconfirmed[t.ID] == "" && processProblem(&t) == "" }
-		isTroubled := func(t api.Task) bool { return !isFine(t) }
-		troubled := slices.DeleteFunc(slices.Clone(tasks), isFine)
-		tasks = append(troubled, slices.DeleteFunc(slices.Clone(tasks), isTroubled)...)[:maxRows]
+	if len(tasks) > maxRows {
+		rank := func(t api.Task) int {
+			isServing := t.Ready || t.Run != "" && t.State == "running"
+			switch {
+			case t.Run != "" && t.State == "pending" && t.Attempt <= 1:
+				return 2
+			case isServing && unconfirmed[t.ID] == "" && processProblem(&t) == "":
+				return 1
+			}
+			return 0
+		}
+		byRank := func(x, y api.Task) int { return rank(x) - rank(y) }
+		tasks = slices.SortedStableFunc(slices.Values(tasks), byRank)[:maxRows]
 	}
+	omitted := len(s.Tasks) - len(tasks) + s.TasksOmitted
 	printSection(o, tasks, header, func(t api.Task) []string {
 		row := []string{nameWithinJob(&t), t.ID, o.state(t.Condition())}
 		if j.Kind == api.KindService {

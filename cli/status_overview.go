@@ -40,7 +40,7 @@ type overview struct {
 func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	status := overview{API: c.Base()}
 	var err error
-	status.Jobs, err = listJobs(ctx, c, client.JobFilter{Limit: 1000})
+	status.Jobs, err = listJobs(ctx, c, client.JobFilter{})
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func taskListCommand(a *app) *cobra.Command {
@@ -31,10 +33,7 @@ live state; ` + "`perigee history task list`" + ` lists the others.`,
 				}
 				f.Job = args[0]
 			}
-			tasks, err := allPages(func(cursor string) (*api.Page[api.Task], error) {
-				f.Cursor, f.Limit = cursor, 1000
-				return c.Tasks(cmd.Context(), f)
-			})
+			tasks, err := listTasks(cmd.Context(), c, f)
 			if err != nil {
 				return err
 			}
@@ -48,6 +47,14 @@ live state; ` + "`perigee history task list`" + ` lists the others.`,
 	c.Flags().StringVar(&f.Host, "host", "", "only tasks on this host")
 	c.Flags().BoolVarP(&f.Ended, "ended", "a", false, "include finished tasks")
 	return c
+}
+
+// listTasks returns all tasks that match, oldest first.
+func listTasks(ctx context.Context, c *client.Client, f client.TaskFilter) ([]api.Task, error) {
+	return paging.All(func(limit int, cursor string) (*api.Page[api.Task], error) {
+		f.Cursor, f.Limit = cursor, limit
+		return c.Tasks(ctx, f)
+	})
 }
 
 // sortTasks sorts tasks of any jobs by job, instance and run.

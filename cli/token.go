@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func tokenCommand(a *app) *cobra.Command {
@@ -194,8 +195,8 @@ func tokenShowCommand(a *app) *cobra.Command {
 }
 
 func fetchTokens(ctx context.Context, c *client.Client, f client.TokenFilter) ([]api.Token, error) {
-	return allPages(func(cursor string) (*api.Page[api.Token], error) {
-		f.Cursor = cursor
+	return paging.All(func(limit int, cursor string) (*api.Page[api.Token], error) {
+		f.Cursor, f.Limit = cursor, limit
 		return c.Tokens(ctx, f)
 	})
 }

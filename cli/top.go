@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
@@ -66,7 +67,7 @@ are judged by the last 7 days, and other jobs by the last 30.`,
 			if err != nil {
 				return err
 			}
-			return a.show(u, func() { a.println(strings.Join(usageLines(a.output, u, jobs), "\n")) })
+			return a.showPart(u, usageExtent(u.More), func() { a.printLines(usageLines(a.output, u, jobs)) })
 		}),
 	}
 	c.Flags().StringVar(&f.Team, "team", "", "only this team")
@@ -98,7 +99,7 @@ func watchUsage(ctx context.Context, o *output, c *client.Client, f client.Usage
 		case err != nil: // the leader may be changing
 			s.Draw([]string{o.paint(red, err.Error())})
 		default:
-			s.Draw(usageLines(o, u, f.By == "job"))
+			s.Draw(append(usageLines(o, u, f.By == "job"), usageExtent(u.More).Notes()...))
 		}
 		retry.Sleep(ctx, topInterval)
 	}
@@ -152,11 +153,13 @@ func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
 			formatSize(i.Asked.Memory), formatSize(i.Peak.Memory),
 			disk, formatSize(i.Asked.Disk), age)...)
 	}
-	lines := append([]string{summary, ""}, t.Lines()...)
-	if u.More {
-		lines = append(lines, fmt.Sprintf("There are more: these are the first %d.", len(u.Items)))
-	}
-	return append(lines, unreportedLines(u)...)
+	return slices.Concat([]string{summary, ""}, t.Lines(), unreportedLines(u))
+}
+
+// usageExtent returns what a report of usage or waste leaves out.
+func usageExtent(hasMore bool) paging.Extent {
+	return paging.Extent{HasMore: hasMore,
+		Advice: "-n lists up to 1000, and --team or a pattern of jobs selects others"}
 }
 
 // unreportedLines explains the tasks that waiting will not get measured.

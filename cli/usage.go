@@ -30,7 +30,7 @@ For what tasks use now, and for advice on their resources, see perigee top.`,
 			"  perigee usage --teams --from 2026-11-01 --to 2026-12-01 --csv",
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			period, err := (&historyFlags{f: api.HistoryFilter{Limit: 1}, from: from, to: to, since: since}).
+			period, err := (&historyFlags{from: from, to: to, since: since}).
 				filter(a.now())
 			if err != nil {
 				return err

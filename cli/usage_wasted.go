@@ -10,7 +10,7 @@ import (
 // showWaste shows the jobs that request much more than they use. It prints no table, which could cut off the lines to
 // paste.
 func showWaste(o *output, w *api.WasteReport) error {
-	return o.show(w, func() {
+	return o.showPart(w, usageExtent(w.More), func() {
 		if len(w.Items) == 0 {
 			o.println("No job that was measured requests much more than it uses.")
 		}
@@ -19,9 +19,6 @@ func showWaste(o *output, w *api.WasteReport) error {
 				o.println()
 			}
 			printWaste(o, i)
-		}
-		if w.More {
-			o.printf("\nThere are more: these are the first %d.\n", len(w.Items))
 		}
 		if w.Unmeasured > 0 {
 			o.printf("\n%s too few measurements: a service needs 10 minutes, and another job 3 successful runs.\n",

@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -32,9 +33,9 @@ func listVolumesCommand(a *app) *cobra.Command {
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeJobs(a),
 		Example: "  perigee volume list 'shop/prod/*'\n  perigee volume list --state orphaned",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			f.Job, f.Limit = strings.Join(args, ""), 1000
-			all, err := allPages(func(cursor string) (*api.Page[api.PersistentVolume], error) {
-				f.Cursor = cursor
+			f.Job = strings.Join(args, "")
+			all, err := paging.All(func(limit int, cursor string) (*api.Page[api.PersistentVolume], error) {
+				f.Cursor, f.Limit = cursor, limit
 				return c.Volumes(cmd.Context(), f)
 			})
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func webhookCommand(a *app) *cobra.Command {
@@ -122,8 +123,8 @@ func webhookListCommand(a *app) *cobra.Command {
 }
 
 func listWebhooks(ctx context.Context, c *client.Client, f client.WebhookFilter) ([]api.Webhook, error) {
-	return allPages(func(cursor string) (*api.Page[api.Webhook], error) {
-		f.Cursor = cursor
+	return paging.All(func(limit int, cursor string) (*api.Page[api.Webhook], error) {
+		f.Cursor, f.Limit = cursor, limit
 		return c.Webhooks(ctx, f)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/confirm"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -36,8 +37,8 @@ func deadLetterListCommand(a *app) *cobra.Command {
 		Use: "list WEBHOOK", Short: "List events that could not be delivered", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: completeWebhooks(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			letters, err := allPages(func(cursor string) (*api.Page[api.DeadLetter], error) {
-				return c.DeadLetters(cmd.Context(), args[0], 0, cursor)
+			letters, err := paging.All(func(limit int, cursor string) (*api.Page[api.DeadLetter], error) {
+				return c.DeadLetters(cmd.Context(), args[0], limit, cursor)
 			})
 			if err != nil {
 				return err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func workflowGridCommand(a *app) *cobra.Command {
@@ -24,16 +26,17 @@ the runs with their IDs.`,
 			if limit == 0 {
 				limit = gridRuns(a.output)
 			}
-			runs, err := fetchNewest(limit, func(limit int, cursor string) (*api.Page[api.WorkflowRun], error) {
+			runs, err := paging.First(limit, func(limit int, cursor string) (*api.Page[api.WorkflowRun], error) {
 				return c.WorkflowRuns(cmd.Context(), args[0], cursor, limit)
 			})
 			if err != nil {
 				return err
 			}
-			return a.show(runs, func() { printGrid(a.output, args[0], runs) })
+			emptyMsg := fmt.Sprintf("%[1]s has no runs yet. `perigee run %[1]s` starts one.", args[0])
+			return showList(a.output, runs, emptyMsg, func() { printGrid(a.output, runs.Items) })
 		}),
 	}
-	c.Flags().IntVarP(&limit, "limit", "n", 0, "show at most this many (default: as many as fit)")
+	c.Flags().IntVarP(&limit, "limit", "n", 0, "show at most this many; -1 for all (default: as many as fit)")
 	return c
 }
 
@@ -49,11 +52,7 @@ func gridRuns(o *output) int {
 }
 
 // printGrid prints runs, given newest first, as columns in the order of their intervals.
-func printGrid(o *output, job string, runs []api.WorkflowRun) {
-	if len(runs) == 0 {
-		o.printf("%[1]s has no runs yet. `perigee run %[1]s` starts one.\n", job)
-		return
-	}
+func printGrid(o *output, runs []api.WorkflowRun) {
 	var names []string
 	states := map[string]map[string]string{} // by task and run
 	for _, r := range runs {                 // the newest has the current tasks in their order

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -23,6 +24,10 @@ type EventFilter struct {
 	// After is the ID of the last event seen; the stream continues after it. If it is empty, the stream
 	// starts now.
 	After string
+	// Last begins a stream without After with this many past events, or with -1 all that the scheduler keeps.
+	Last int
+	// From leaves out those of the past events that are older.
+	From time.Time
 }
 
 // Events is a stream of events that reconnects after lost connections and failovers. It is not safe for
@@ -51,6 +56,11 @@ func (e *Events) connect(ctx context.Context) error {
 	setParam(r.query, "type", e.filter.Type)
 	if e.filter.After != "" {
 		r.header.Set("Last-Event-ID", e.filter.After)
+	} else if e.filter.Last != 0 {
+		r.query.Set("last", strconv.Itoa(e.filter.Last))
+		if !e.filter.From.IsZero() {
+			r.query.Set("from", e.filter.From.Format(time.RFC3339Nano))
+		}
 	}
 	var err error
 	e.opened = time.Now()
@@ -68,6 +78,16 @@ func (e *Events) Close() {
 
 // LastID returns the ID of the last event, for EventFilter.After.
 func (e *Events) LastID() string { return e.filter.After }
+
+// Omitted returns how many past events match, but were left out because of EventFilter.Last. It must be called before
+// Next.
+func (e *Events) Omitted() int {
+	if e.stream == nil {
+		return 0
+	}
+	n, _ := strconv.Atoi(e.stream.resp.Header.Get(api.HeaderBacklogOmitted)) // absent if there are none
+	return n
+}
 
 // Next waits for the next event. If the connection is lost, it reconnects and continues after the last
 // event. It fails with ctx's error, or with a permanent *api.Problem, such as 410 if events are no longer

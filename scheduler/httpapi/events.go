@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +28,8 @@ type eventsInput struct {
 	Team        string `query:"team" doc:"Team whose events are sent"`
 	Job         string `query:"job" doc:"Pattern of jobs: web/prod/*"`
 	Type        string `query:"type" doc:"Patterns of event types, separated by commas: task.*,deploy.failed"`
+	Last        int    `query:"last" minimum:"-1" doc:"Without after: begin with this many past events that match, or with -1 all that the scheduler keeps. The header X-Perigee-Backlog-Omitted counts the earlier ones"`
+	From        string `query:"from" maxLength:"64" doc:"With last: only past events from this time on (RFC 3339)"`
 }
 
 func (s eventHandlers) followEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
@@ -43,6 +47,12 @@ func (s eventHandlers) followEvents(ctx context.Context, in *eventsInput) (*huma
 			p.Errors = []api.ProblemField{{Location: location, Message: "is not an event id", Value: after}}
 			return nil, p
 		}
+	}
+	from, err := parseTime("query.from", in.From)
+	if err != nil {
+		return nil, err
+	}
+	if after != "" || in.Last != 0 {
 		if _, err := s.view(ctx, ReadParams{}); err != nil { // no event is known before the journal is read
 			return nil, err
 		}
@@ -50,6 +60,12 @@ func (s eventHandlers) followEvents(ctx context.Context, in *eventsInput) (*huma
 	follower, err := s.Scheduler.Follow(after)
 	if err != nil {
 		return nil, err
+	}
+	var past pastEvents
+	if after == "" && in.Last != 0 {
+		past = selectPast(s.Scheduler.Recent(0), follower.At(), in.Last, func(e *record.Event) bool {
+			return !millis(e.At).Before(from) && filter(e)
+		})
 	}
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		r, _ := humamux.Unwrap(c)
@@ -59,9 +75,35 @@ func (s eventHandlers) followEvents(ctx context.Context, in *eventsInput) (*huma
 		defer cancel()
 		e := eventStream{s: s.handlerDeps, w: w, c: callerOf(ctx), control: http.NewResponseController(w),
 			filter: filter}
-		e.run(ctx, follower)
+		e.run(ctx, past, follower)
 	}}, nil
 }
+
+// pastEvents are the events with which a stream begins.
+type pastEvents struct {
+	events  []engine.Published
+	omitted int // earlier events that match too
+}
+
+// selectPast returns the last n events that match, or all if n is negative. It leaves those after end to the follower.
+func selectPast(kept []engine.Published, end engine.EventID, n int, matches func(*record.Event) bool) pastEvents {
+	var past pastEvents
+	for _, p := range slices.Backward(kept) {
+		if p.ID.Index > end.Index || !matches(p.Event) { // the events of an entry are published together
+			continue
+		}
+		if len(past.events) == n {
+			past.omitted++
+		} else {
+			past.events = append(past.events, p)
+		}
+	}
+	slices.Reverse(past.events)
+	return past
+}
+
+// maxBufferedBacklog is how many bytes of past events a stream buffers.
+const maxBufferedBacklog = 256 << 10
 
 // filter returns a filter for the events of the stream that the caller may see. With a team or a pattern
 // of jobs, it excludes events that are not about a job.
@@ -112,12 +154,21 @@ type eventStream struct {
 	out     bytes.Buffer
 }
 
-func (e *eventStream) run(ctx context.Context, follower *engine.Follower) {
+func (e *eventStream) run(ctx context.Context, past pastEvents, follower *engine.Follower) {
 	at, backlogEnd := follower.At(), follower.BacklogEnd()
 	if at.Incarnation != "" {
 		e.w.Header().Set(api.HeaderBacklogEnd, backlogEnd.String())
 	}
+	if past.omitted > 0 {
+		e.w.Header().Set(api.HeaderBacklogOmitted, strconv.Itoa(past.omitted))
+	}
 	startEventStream(e.w)
+	for _, p := range past.events {
+		e.write(p)
+		if e.out.Len() >= maxBufferedBacklog && !e.flush() {
+			return
+		}
+	}
 	e.heartbeat(at)
 	notice := e.s.newStaleNotice(e.w)
 	var nextHeartbeat time.Time

@@ -387,3 +387,31 @@ func testEvents_TooOldIsGone(t *testing.T) {
 	require.ErrorAs(t, err, &gone)
 	require.Equal(t, http.StatusGone, gone.Status)
 }
+
+func TestEvents_BeginWithTheLastThatMatch(t *testing.T) {
+	bubble.Run(t, testEvents_BeginWithTheLastThatMatch)
+}
+func testEvents_BeginWithTheLastThatMatch(t *testing.T) {
+	for last, want := range map[int][]string{
+		1: {"etl/prod/b"}, 2: {"etl/prod/a", "etl/prod/b"}, -1: {"etl/prod/a", "etl/prod/b"},
+	} {
+		w := begin(t)
+		for _, job := range []string{"etl/prod/a", "etl/prod/b", "web/prod/c"} {
+			w.put(job, batch)
+		}
+		events, err := w.Events(ctx, client.EventFilter{Team: "etl", Type: "job.created", Last: last})
+		require.NoError(t, err)
+		t.Cleanup(events.Close)
+		w.put("etl/prod/later", batch)
+		require.Equal(t, 2-len(want), events.Omitted())
+		var jobs []string
+		for e, err := range events.Backlog(ctx) {
+			require.NoError(t, err)
+			jobs = append(jobs, e.Subject)
+		}
+		require.Equal(t, want, jobs)
+		next, err := events.Next(ctx)
+		require.NoError(t, err)
+		require.Equal(t, "etl/prod/later", next.Subject)
+	}
+}

@@ -260,6 +260,9 @@ func (r routes) tasks() {
 	read(r, operation{id: "list-job-tasks", route: "GET " + jobPath + "/tasks", summary: "List a job's tasks",
 		description: "Without `ended` or `state`, it lists only live tasks.",
 		perm:        reader(ofJob)}, tasks.listJobTasks)
+	read(r, operation{id: "summarize-job-tasks", route: "GET " + jobPath + "/task-summary",
+		summary: "Get the tasks that show a job's condition, and count the others",
+		perm:    reader(ofJob)}, tasks.summarizeTasks)
 	read(r, operation{id: "list-tasks", route: "GET /v1/tasks", summary: "List the tasks of all jobs",
 		description: "Without `ended` or `state`, it lists only live tasks.",
 		perm:        reader(ofAnyTeam)}, tasks.listTasks)
