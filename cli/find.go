@@ -24,6 +24,9 @@ message, author, link or Git hash. All words must match. The best matches come f
 				return err
 			}
 			matches := paging.List[api.SearchResult]{Items: found.Items, HasMore: found.More, Advice: "add a word"}
+			if found.HistoryProblem != "" {
+				matches.Missing = []string{"the history was not searched: " + found.HistoryProblem}
+			}
 			return listPart(a.output, matches,
 				"Nothing matches. Older records are in the history: see `perigee history --help`.",
 				[]string{"KIND", "NAME", "STATE", "MATCHED", "ABOUT"}, func(r api.SearchResult) []string {

@@ -104,3 +104,17 @@ func TestLogs_FollowAnInstance(t *testing.T) {
 	require.Equal(t, "web/devel/hello/0: a1 does not answer: what its tasks wrote is missing here\n", errs)
 	require.Contains(t, r.requests[len(r.requests)-1], "instance=0&")
 }
+
+func TestLogs_SearchSaysThatItsLimitWasReached(t *testing.T) {
+	t.Parallel()
+	const line = `{"task":"t-1","instance":0,"stream":"stdout","line":"timeout","place":"1"}` + "\n"
+	r := newFakeAPI(t, map[string]any{
+		"GET " + helloPath: api.Job{Kind: api.KindService}, "GET " + helloPath + "/log": line + line,
+	})
+	for limit, isReached := range map[string]bool{"2": true, "3": false, "-1": false} {
+		code, out, errs := r.run("logs", "web/devel/hello", "--grep", "timeout", "-n", limit, "-o", "json")
+		require.Zero(t, code, errs)
+		require.Equal(t, 2, strings.Count(out, "timeout"))
+		require.Equal(t, isReached, strings.Contains(errs, "these are the last 2, and `-n -1` lists all"), errs)
+	}
+}

@@ -29,7 +29,7 @@ func testRunListWithoutTheHistory(t *testing.T) {
 	}
 	w.must("run", "shop/test/load", "--group", "first")
 	r := w.run("run", "list", "shop/test/load")
-	require.Contains(t, r.stdout, "active")
+	require.Contains(t, r.stdout, "ATTEMPTS")
 	require.Contains(t, r.stderr, missing)
 }
 

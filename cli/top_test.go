@@ -27,7 +27,7 @@ func TestTop(t *testing.T) {
 		"1 task: 0.25 of 1.01 CPUs, 90MiB of 96MiB of memory, 5MiB of 10MiB of disk; 2 more not measured yet\n")
 	require.Regexp(t,
 		`JOB +INSTANCE +HOST +CPUS +OF +PEAK +MEMORY +OF +PEAK +DISK +OF +MEASURED\nweb/prod/shop +3 +node7 +0.25 +1.01 +2.00 +90MiB +96MiB +91MiB +5MiB +10MiB +3h ago\n`, out)
-	require.Contains(t, out, "There are more")
+	require.Contains(t, errs, "note: there are more")
 
 	r.requests = nil
 	code, out, errs = r.run("top", "--jobs", "--team", "web")

@@ -33,6 +33,13 @@ type world struct {
 func begin(t *testing.T, change ...func(*config.Server)) *world {
 	t.Helper()
 	bubble.Require(t)
+	eventually := func(what string, isMet func() bool) { bubble.Eventually(t, what, isMet) }
+	return &world{T: t, Client: startScheduler(t, eventually, change...)}
+}
+
+// startScheduler starts a scheduler with a simulated agent, and waits with eventually until it is ready.
+func startScheduler(t testing.TB, eventually func(string, func() bool), change ...func(*config.Server)) *client.Client {
+	t.Helper()
 	dir, quiet := t.TempDir(), slog.New(slog.DiscardHandler)
 	cluster, err := devcluster.Open(devcluster.Options{
 		Dir: t.TempDir(), Listen: "127.0.0.1:0", Ephemeral: true, AllocationInterval: time.Second, Logger: quiet,
@@ -55,16 +62,15 @@ func begin(t *testing.T, change ...func(*config.Server)) *world {
 	urls := make(chan string, 1)
 	o := daemon.Options{Config: c, Log: quiet, NewCluster: true, Listening: func(url string) { urls <- url }}
 	serve(t, func(ctx context.Context) error { return daemon.Run(ctx, o) })
-	bubble.Eventually(t, "the scheduler listens", func() bool { return len(urls) == 1 })
-	w := &world{T: t}
-	w.Client, err = client.New(<-urls, client.WithHTTPClient(http.DefaultClient))
+	eventually("the scheduler listens", func() bool { return len(urls) == 1 })
+	scheduler, err := client.New(<-urls, client.WithHTTPClient(http.DefaultClient))
 	require.NoError(t, err)
-	bubble.Eventually(t, "the scheduler is ready", func() bool { return w.Ready(t.Context()) == nil })
-	return w
+	eventually("the scheduler is ready", func() bool { return scheduler.Ready(t.Context()) == nil })
+	return scheduler
 }
 
 // serve runs a server until the test ends.
-func serve(t *testing.T, run func(context.Context) error) {
+func serve(t testing.TB, run func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()

@@ -76,8 +76,7 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	run(2022)
 	require.Regexp(t,
 		`run +failed +succeeded +succeeded\nlist +succeeded +succeeded +succeeded\n.*\ncheck +failed +succeeded +succeeded\n`, w.Must("workflow", "grid", job))
-	require.Contains(t, w.Must("run", "list", job, "--state", "failed"),
-		"`perigee history run list --job "+job+"` lists earlier ones")
+	require.Contains(t, w.Must("run", "list", job, "--state", "failed"), failed)
 	require.Contains(t, w.Must("status", job), failed)
 	require.Equal(t, "listed\n", w.Must("logs", job+"--list"))
 	require.Equal(t, "listed\n", w.Must("logs", job+"/2020-01-01/list"))
