@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
@@ -21,7 +22,25 @@ func newDeployFailure(d api.Diagnosis, note string, log []string) *deployFailure
 	if d.Cause == "" {
 		return nil
 	}
-	return &deployFailure{diagnosis: d, note: note, log: log}
+	return &deployFailure{diagnosis: d, note: note, log: withoutQuoted(log, d)}
+}
+
+// withoutQuoted returns the lines of failedTaskLog, or none if the diagnosis quotes all of the task's output, and
+// names the command that shows it.
+func withoutQuoted(log []string, d api.Diagnosis) []string {
+	quoted := 0
+	for _, line := range log {
+		if text, isOutput := strings.CutPrefix(line, tailIndent); isOutput {
+			if !strings.Contains(d.Cause, `"`+text+`"`) {
+				return log
+			}
+			quoted++
+		}
+	}
+	if quoted == 0 || !strings.Contains(log[len(log)-1], "`"+d.Command+"`") {
+		return log
+	}
+	return nil
 }
 
 // diagnosedError is an error about a failed deploy that the scheduler has diagnosed.

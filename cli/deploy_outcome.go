@@ -120,6 +120,7 @@ func printDeployEnd(o *output, end *api.Deploy) {
 
 // Limits for the output of a failed task.
 const (
+	tailIndent       = "    "
 	tailLines        = 10
 	maxTailLineBytes = 2 << 10 // per line
 	tailTimeout      = 5 * time.Second
@@ -207,7 +208,7 @@ func tailLog(ctx context.Context, c *client.Client, task, stream string) []strin
 		}
 		text := cut.Ellipsis(plain.Line(strings.TrimRight(line.Line, "\r")), maxTailLineBytes)
 		blank = blank && strings.TrimSpace(text) == ""
-		lines = append(lines, "    "+text)
+		lines = append(lines, tailIndent+text)
 	}
 	if blank {
 		return nil

@@ -117,7 +117,7 @@ func (w *deployWatch) handleUpdate(ctx context.Context, u deployUpdate) {
 	if w.screen != nil && u.deploy.State == api.DeployRollingBack && !w.failureLogShown {
 		w.failureLogShown = true
 		w.draw()
-		for _, line := range w.failureLog(ctx, u.deploy) {
+		for _, line := range withoutQuoted(w.failureLog(ctx, u.deploy), u.deploy.Diagnosis) {
 			w.screen.QueueLine(line)
 		}
 	}
