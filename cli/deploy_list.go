@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/api/overview"
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/paging"
@@ -117,7 +118,7 @@ func listDeploys(o *output, deploys paging.List[api.Deploy]) error {
 		}
 	}
 	return listPart(o, deploys, "No deploys.", header, func(d api.Deploy) []string {
-		row := []string{fmt.Sprint(d.Number), o.state(string(d.State)), deployKind(&d), d.Author,
+		row := []string{fmt.Sprint(d.Number), o.deployState(&d), deployKind(&d), d.Author,
 			o.ago(d.CreatedAt) + " ago",
 			o.elapsed(&d.CreatedAt, d.EndedAt)}
 		if o.wide {
@@ -151,6 +152,23 @@ func watchDeploy(
 	return awaitDeploy(ctx, o, c, d, timeout, api.DeploySucceeded)
 }
 
+// deployState returns the state of a deploy in its color, or what it waits for if somebody has to act.
+func (o *output) deployState(d *api.Deploy) string {
+	if wait, ok := overview.WaitOf(d); ok {
+		return o.paint(yellow, wait.State)
+	}
+	return o.state(string(d.State))
+}
+
+// deployWaitNote says what a deploy waits for and how to continue it, or returns "". d may be nil.
+func deployWaitNote(d *api.Deploy) string {
+	wait, ok := overview.WaitOf(d)
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("deploy %d is %s: `%s`", d.Number, wait.State, wait.Command)
+}
+
 func deployKind(d *api.Deploy) string {
 	switch d.Kind {
 	case api.DeployOfRollback:
@@ -164,7 +182,7 @@ func deployKind(d *api.Deploy) string {
 
 // printDeploySummary prints the outcome of a deploy, or how long it has been in progress, in a line or two.
 func printDeploySummary(o *output, d *api.Deploy, withJob bool) {
-	line := fmt.Sprintf("deploy %d%s %s", d.Number, kindSuffix(d), o.state(string(d.State)))
+	line := fmt.Sprintf("deploy %d%s %s", d.Number, kindSuffix(d), o.deployState(d))
 	if awaitsResume(d) {
 		line = fmt.Sprintf("deploy %d%s is %s, since %s", d.Number, kindSuffix(d), o.paint(yellow, d.Reason),
 			o.ago(d.CreatedAt))

@@ -78,7 +78,7 @@ func (v *rolloutView) frame(width, height int) []string {
 // header returns the lines that identify the deploy.
 func (v *rolloutView) header() []string {
 	d := v.deploy
-	line := fmt.Sprintf("%s  deploy %d%s, %s", v.paint(bold, d.Job), d.Number, kindSuffix(d), v.state(string(d.State)))
+	line := fmt.Sprintf("%s  deploy %d%s, %s", v.paint(bold, d.Job), d.Number, kindSuffix(d), v.deployState(d))
 	if r := d.Rollout; r != nil && r.Phase != api.PhaseReturning && followsStrategy(d) {
 		line += ", " + string(r.Strategy)
 	}

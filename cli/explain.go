@@ -267,10 +267,10 @@ func printExplanation(o *output, e *explanation) {
 	if d := j.LatestDeploy; d != nil && awaitsResume(d) {
 		printLine("Deploy %d is %s.", d.Number, d.Reason)
 	} else if d != nil && d.State != "succeeded" {
-		printLine("Deploy %d %s%s.", d.Number, strings.ReplaceAll(string(d.State), "_", " "),
-			prefixed(": ", strings.TrimSuffix(d.Reason, ".")))
+		printLine("Deploy %d %s%s.", d.Number, o.deployState(d), prefixed(": ", strings.TrimSuffix(d.Reason, ".")))
 		o.printLines(e.deployLog)
 	}
+	e.printLatestChange(o)
 	if d := j.LatestDeploy; d != nil && d.Rollout != nil {
 		deploy, rollout := *d, *d.Rollout
 		if len(e.Pending) > 0 && !isOldSetIncomplete(&rollout) {
@@ -352,6 +352,18 @@ func printExplanation(o *output, e *explanation) {
 	}
 	if e.sharedHost != "" {
 		o.println(e.sharedHost)
+	}
+}
+
+// printLatestChange says what was changed last in a job that has problems, since that is their likeliest cause. A new
+// version of a secret is such a change.
+func (e *explanation) printLatestChange(o *output) {
+	d := e.Job.LatestDeploy
+	if d != nil && d.Message != "" && (d.State != api.DeploySucceeded || e.hasProblems()) {
+		o.printf("The latest change is deploy %d, %s ago, %s\n", d.Number, o.ago(d.CreatedAt), authorAndMessage(d))
+	}
+	if e.Job.SecretWait != "" {
+		o.println(o.paint(yellow, e.Job.SecretWait))
 	}
 }
 

@@ -2,9 +2,13 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
+
+// limitReasonPrefix begins Mesos's reasons for a task that has exceeded its own memory, disk or other limit.
+const limitReasonPrefix = "CONTAINER_LIMITATION"
 
 // describeSharedHost names the host on which most of a job's failed tasks ran. It returns "" if none stands out.
 func describeSharedHost(tasks []api.Task) string {
@@ -12,6 +16,9 @@ func describeSharedHost(tasks []api.Task) string {
 	for _, t := range tasks {
 		couldNotStart := t.State == "lost" && t.RunningAt == nil
 		if t.Host == "" || !t.Failed() && !couldNotStart {
+			continue
+		}
+		if strings.HasPrefix(t.Reason, limitReasonPrefix) { // it would have happened on any agent
 			continue
 		}
 		total++

@@ -22,3 +22,8 @@ func TestDescribeSharedHost(t *testing.T) {
 		require.Equal(t, want, describeSharedHost(tasks), hosts)
 	}
 }
+
+func TestDescribeSharedHost_DoesNotBlameItForTheJobsLimits(t *testing.T) {
+	outOfMemory := api.Task{Host: "a", State: "failed", Reason: "CONTAINER_LIMITATION_MEMORY"}
+	require.Empty(t, describeSharedHost([]api.Task{outOfMemory, outOfMemory}))
+}

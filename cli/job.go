@@ -217,7 +217,7 @@ func formatLatestDeploy(o *output, j api.Job) string {
 	if d == nil {
 		return fmt.Sprint(j.Deploy)
 	}
-	return fmt.Sprintf("%d %s", d.Number, o.state(string(d.State)))
+	return fmt.Sprintf("%d %s", d.Number, o.deployState(d))
 }
 
 // jobNote returns other important facts about a job, in a few words.
@@ -230,6 +230,8 @@ func jobNote(o *output, j api.Job) string {
 		return j.PauseReason
 	case len(j.Attention) > 0:
 		return j.Attention[0].Headline()
+	case deployWaitNote(j.LatestDeploy) != "":
+		return deployWaitNote(j.LatestDeploy)
 	case len(j.Pending) > 0:
 		return j.Pending[0].Headline()
 	case j.Tasks.Failing > 0:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
 )
 
@@ -70,6 +71,7 @@ JOB/RUN cancels a run. If you name its TASK instead, the run is retried as its j
 				"Task "+id+" is already being killed. `perigee kill "+id+" --grace 0s` ends it now."+others)
 		}),
 	}
+	confirm.AddFlag(c, new(bool), "accepted as by other commands; kill never asks")
 	c.Flags().StringVar(&reason, "reason", "", "reason, stored with the task")
 	durationVar(c, &grace, "grace", 0, "skip stop.drain, and leave the task at most this long to exit")
 	return c

@@ -19,11 +19,12 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
 func outputNoun(a *app) *cobra.Command {
-	const source = "JOB/RUN|JOB/INSTANCE|TASK"
+	const source = "JOB[/RUN|/INSTANCE]|TASK"
 	download := outputsCommand(a)
 	download.PreRunE = func(cmd *cobra.Command, args []string) error {
 		if all, _ := cmd.Flags().GetBool("all"); len(args) == 1 && !all {
@@ -42,11 +43,11 @@ func outputsCommand(a *app) *cobra.Command {
 	var dest, group string
 	var allFiles bool
 	c := &cobra.Command{
-		Use:   "download JOB/RUN|JOB/INSTANCE|TASK [FILE...]",
+		Use:   "download JOB[/RUN|/INSTANCE]|TASK [FILE...]",
 		Short: "Download the files that a task has uploaded", Args: cobra.MinimumNArgs(1),
 		Long: `Downloads files that a task uploaded when it ended: those that match outputs in its job
 file. For a run or instance, they are those of the last attempt that has ended; name a task
-for another one.
+for another one. For a cron or batch job, they are those of the latest run that has ended.
 
 Name the FILEs, or pass --all. They go into the current directory, or into --to. "--to -"
 writes them to stdout. A FILE may be a directory, or a pattern such as 'shots/*.{png,jpg}';
@@ -75,6 +76,12 @@ Each run's files go into a directory named after the run.`,
 					return a.listGroupOutputs(runs)
 				}
 				return a.downloadGroup(cmd.Context(), c, runs, outputSelection{args[1:], allFiles}, dest)
+			}
+			if t.job != "" && t.rest == "" {
+				if t.rest, err = latestEndedRun(cmd.Context(), c, t.job); err != nil {
+					return err
+				}
+				a.notice("%s/%s is the latest run that has ended", t.job, t.rest)
 			}
 			task, err := endedTask(cmd.Context(), c, t)
 			if err != nil {
@@ -108,9 +115,8 @@ Each run's files go into a directory named after the run.`,
 	return c
 }
 
-// endedTask returns the ID of the newest task of a target that has ended.
+// endedTask returns the ID of a task, or the newest task of an instance or run that has ended.
 func endedTask(ctx context.Context, c *client.Client, t target) (string, error) {
-	n, instance := t.instance()
 	switch {
 	case t.task != "":
 		return t.task, nil
@@ -123,18 +129,48 @@ func endedTask(ctx context.Context, c *client.Client, t target) (string, error) 
 			return "", err
 		}
 		return newAttemptFinder(ctx, c, t.job).lastEnded(ctx, run)
-	case instance:
-		ended, err := newestEnded(ctx, c, t.job, func(task *api.Task) bool {
-			return task.Instance != nil && *task.Instance == n
-		})
-		if err == nil && ended == "" {
-			err = exit.NotFoundf("%s has no instance %d with a task that has ended", t.job, n)
-		}
-		return ended, err
 	}
-	return "", wholeJobError(ctx, c, t.job,
-		"name one of its instances, JOB/0, or a task; `perigee task list JOB` lists them",
-		"name one of its runs; `perigee run list JOB` lists them")
+	n, _ := t.instance()
+	ended, err := newestEnded(ctx, c, t.job, func(task *api.Task) bool {
+		return task.Instance != nil && *task.Instance == n
+	})
+	if err == nil && ended == "" {
+		err = exit.NotFoundf("%s has no instance %d with a task that has ended", t.job, n)
+	}
+	return ended, err
+}
+
+// latestEndedRun returns the ID of the newest run of a cron or batch job that had a task and has ended.
+func latestEndedRun(ctx context.Context, c *client.Client, job string) (string, error) {
+	j, err := c.Job(ctx, job)
+	switch {
+	case err != nil:
+		return "", err
+	case j.Kind == api.KindService || j.Kind == api.KindWorkflow:
+		return "", wholeJobError(ctx, c, job,
+			"name one of its instances, JOB/0, or a task; `perigee task list JOB` lists them",
+			"name the run of one of its tasks; `perigee workflow show JOB` lists them")
+	}
+	runs, err := paging.First(1, func(_ int, cursor string) (*api.Page[api.Run], error) {
+		page, err := c.RunsAndPast(ctx, job, client.RunFilter{Cursor: cursor}, j.CreatedAt)
+		if err != nil {
+			return nil, err
+		}
+		page.Items = slices.DeleteFunc(page.Items, func(r api.Run) bool { return r.Task == "" || r.EndedAt == nil })
+		if len(page.Items) > 0 {
+			page.Next = ""
+		}
+		return &page.Page, paging.HistoryUnavailable(page.HistoryErr)
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case len(runs.Items) > 0:
+		return runs.Items[0].ID, nil
+	case len(runs.Missing) > 0:
+		return "", exit.Failf("no recent run of %s has ended, and %s", job, runs.Missing[0])
+	}
+	return "", exit.NotFoundf("no run of %s has ended yet: `perigee run list %[1]s` lists its runs", job)
 }
 
 // attemptFinder finds the attempts that have the outputs of a job's runs. It lists the job's tasks at most once.

@@ -20,14 +20,6 @@ func printImpactCounts(o *output, counts []api.ImpactCount) {
 
 func impactStyle(l api.ImpactLevel) textStyle { return severityStyles[l.Health().Severity()] }
 
-// impactsOf returns the impacts of a summary, and how many more there are.
-func impactsOf(s *api.Summary) (impacts []api.Impact, omitted int) {
-	for _, c := range s.ImpactCounts {
-		omitted += c.Total
-	}
-	return s.Impacts, omitted - len(s.Impacts)
-}
-
 // printJobAttention prints the problems of a job, each cause once.
 func printJobAttention(o *output, j *api.Job) {
 	if j.Quarantine != nil {

@@ -76,7 +76,7 @@ func printClusterTables(o *output, s *api.Summary, drains map[string]drainCounts
 				waits = d.Rollout.Waits
 			}
 			return []string{
-				d.Job, fmt.Sprint(d.Number), o.state(string(d.State)), d.Author, o.ago(d.CreatedAt) + " ago",
+				d.Job, fmt.Sprint(d.Number), o.deployState(&d), d.Author, o.ago(d.CreatedAt) + " ago",
 				fmt.Sprintf("%d/%d", d.Updated, d.Instances), waits,
 			}
 		})

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -13,8 +15,8 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// overview is the output of `status` without a job.
-type overview struct {
+// clusterStatus is the output of `status` without a job.
+type clusterStatus struct {
 	API string `json:"api"`
 	// NotReady is why the scheduler is not ready, or "".
 	NotReady string      `json:"not_ready,omitempty"`
@@ -33,12 +35,16 @@ type overview struct {
 	Firehose *api.Firehose `json:"firehose,omitempty"`
 	// HistoryProblem is why the history cannot be read or written, or "".
 	HistoryProblem string `json:"history_problem,omitempty"`
+	// Unreachable are the schedulers that do not respond.
+	Unreachable []api.Scheduler `json:"unreachable_schedulers,omitempty"`
+	// SlowMaster is that of the leader.
+	SlowMaster string `json:"slow_master,omitempty"`
 
 	areAgentsUnknown bool
 }
 
 func showOverview(ctx context.Context, o *output, c *client.Client) error {
-	status := overview{API: c.Base()}
+	status := clusterStatus{API: c.Base()}
 	var err error
 	status.Jobs, err = listJobs(ctx, c, client.JobFilter{})
 	if err != nil {
@@ -71,22 +77,38 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	if s, err := c.Scheduler(ctx); err == nil { // otherwise the caller may not see schedulers
 		status.Firehose = s.Firehose
 	}
+	status.readSchedulers(ctx, c)
 	status.HistoryProblem = fetchHistoryProblem(ctx, c)
 	return o.show(status, func() { printOverview(o, &status, summary) })
 }
 
-func printOverview(o *output, status *overview, summary *api.Summary) {
+// readSchedulers adds the problems of schedulers, if the caller may see them.
+func (s *clusterStatus) readSchedulers(ctx context.Context, c *client.Client) {
+	all, _ := c.Schedulers(ctx) // the rest of the status is useful without them
+	for _, scheduler := range all {
+		if scheduler.Unreachable != "" {
+			s.Unreachable = append(s.Unreachable, scheduler)
+		} else if scheduler.Role == api.RoleLeader {
+			s.SlowMaster = scheduler.SlowMaster
+		}
+	}
+}
+
+func printOverview(o *output, status *clusterStatus, summary *api.Summary) {
 	jobs := withoutTaskJobs(status.Jobs)
 	problems := newProblemList(summary)
 	layOut := func(printJobs func(*output)) layout.Page {
 		return o.layOut(func(o *output) {
-			printClusterCondition(o, status)
+			printClusterCondition(o, status, problems)
 			problems.print(o)
 			o.println()
 			printJobs(o)
 		})
 	}
-	printCounts := func(o *output) { printJobCounts(o, jobs) }
+	printCounts := func(o *output) {
+		printWaitingJobs(o, jobs, problems)
+		printJobCounts(o, jobs)
+	}
 	problems.fit(o, func() layout.Page { return layOut(printCounts) })
 	if _, height := o.size(); len(jobs) > 0 && (len(jobs) < height || !o.terminal) {
 		if p := layOut(func(o *output) { printJobsBelowProblems(o, jobs, problems) }); p.Fits() {
@@ -95,6 +117,34 @@ func printOverview(o *output, status *overview, summary *api.Summary) {
 		}
 	}
 	o.printLines(layOut(printCounts).Lines)
+}
+
+// maxWaitingJobsShown is how many deploys that wait for a person, and how many jobs that wait for an agent, stand
+// above the counts of jobs.
+const maxWaitingJobsShown = 3
+
+// printWaitingJobs prints the waits that a list of jobs would show, unless they are among the problems.
+func printWaitingJobs(o *output, jobs []api.Job, problems *problemList) {
+	var deploys, pending []string
+	for _, j := range jobs {
+		if j.Paused || len(j.Attention) > 0 && problems.has(j.Job) {
+			continue
+		}
+		if note := deployWaitNote(j.LatestDeploy); note != "" {
+			deploys = append(deploys, j.Job+"  "+note)
+		} else if len(j.Pending) > 0 {
+			tasks := english.Count(j.Tasks.Pending, "task")
+			pending = append(pending, j.Job+"  "+tasks+" pending: "+j.Pending[0].Headline())
+		}
+	}
+	printFirst := func(lines []string, command string) {
+		o.printLines(lines[:min(len(lines), maxWaitingJobsShown)])
+		if more := len(lines) - maxWaitingJobsShown; more > 0 {
+			o.printf("and %d more: `%s`\n", more, command)
+		}
+	}
+	printFirst(deploys, "perigee job list")
+	printFirst(pending, "perigee queue")
 }
 
 // printJobCounts stands for a list of jobs that would scroll the problems away.
@@ -125,24 +175,16 @@ func printJobsBelowProblems(o *output, jobs []api.Job, problems *problemList) {
 }
 
 // printClusterCondition prints the first lines of the overview.
-func printClusterCondition(o *output, status *overview) {
-	printImpactCounts(o, status.ImpactCounts)
-	ready := o.paint(green, "ready")
-	if status.NotReady != "" {
-		ready = o.paint(red, status.NotReady)
+func printClusterCondition(o *output, status *clusterStatus, problems *problemList) {
+	printImpactCounts(o, problems.counts)
+	o.printf("%s  %s\n", status.API, status.headline(o))
+	printBarredAgents(o, status.Agents, problems)
+	for _, s := range status.Unreachable {
+		o.println(o.paint(yellow, fmt.Sprintf("scheduler %s is unreachable: %s", s.Address, s.Unreachable)))
 	}
-	tasks, present := 0, 0
-	for _, g := range status.Agents {
-		tasks += g.Tasks
-		if !g.Gone {
-			present++
-		}
+	if status.SlowMaster != "" {
+		o.println(o.paint(yellow, "Mesos is slow, so tasks start and stop late: "+status.SlowMaster))
 	}
-	agents := fmt.Sprintf("%s, %s on agents", english.Count(present, "agent"), english.Count(tasks, "task"))
-	if status.areAgentsUnknown {
-		agents = "agents unknown"
-	}
-	o.printf("%s  %s, %s\n", status.API, ready, agents)
 	for _, h := range status.Held {
 		o.println(o.paint(yellow, fmt.Sprintf("no %s, held by %s: %s", h.Work.Named(), h.By, h.Reason)))
 	}
@@ -152,6 +194,48 @@ func printClusterCondition(o *output, status *overview) {
 	}
 	if status.HistoryProblem != "" {
 		o.println(o.paint(yellow, "the history is unavailable: "+status.HistoryProblem))
+	}
+}
+
+// headline returns the condition of the scheduler and of the agents. A ready scheduler does not make a ready cluster.
+func (s *clusterStatus) headline(o *output) string {
+	tasks, present, barred := 0, 0, 0
+	for _, g := range s.Agents {
+		tasks += g.Tasks
+		if g.Gone {
+			continue
+		}
+		present++
+		if g.Barred != "" {
+			barred++
+		}
+	}
+	ready := o.paint(green, "ready")
+	agents := english.Count(present, "agent")
+	if barred > 0 {
+		ready = "scheduler ready"
+		agents = o.paint(yellow, fmt.Sprintf("%d of %s in service", present-barred, agents))
+	}
+	if s.NotReady != "" {
+		ready = o.paint(red, s.NotReady)
+	}
+	if s.areAgentsUnknown {
+		return ready + ", agents unknown"
+	}
+	return fmt.Sprintf("%s, %s, %s on agents", ready, agents, english.Count(tasks, "task"))
+}
+
+// printBarredAgents names the agents that get no new tasks although nobody has held them, each reason once.
+func printBarredAgents(o *output, agents []api.Agent, problems *problemList) {
+	hosts := map[string][]string{} // by reason
+	for _, g := range agents {
+		if g.Barred != "" && g.Hold == nil && !problems.hasAgent(g.Host) {
+			hosts[g.Barred] = append(hosts[g.Barred], g.Host)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(hosts)) {
+		names := english.List(hosts[reason], maxSubjectsNamed)
+		o.println(o.paint(yellow, fmt.Sprintf("no new tasks on %s: %s", names, reason)))
 	}
 }
 

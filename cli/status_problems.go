@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/overview"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -16,6 +17,7 @@ const maxSubjectsNamed = 2
 // problemList is what needs attention in a cluster: each cause once, in the scheduler's order.
 type problemList struct {
 	causes   []sharedCause
+	counts   []api.ImpactCount
 	omitted  int // impacts that the scheduler has left out
 	shown    int // how many causes are printed
 	detailed int // how many of those have their consequence and next step
@@ -25,9 +27,9 @@ type problemList struct {
 type sharedCause []api.Impact
 
 func newProblemList(s *api.Summary) *problemList {
-	impacts, omitted := impactsOf(s)
-	l := &problemList{omitted: omitted}
-	for _, impact := range impacts {
+	problems := overview.ProblemsOf(s)
+	l := &problemList{omitted: problems.Omitted, counts: problems.Counts}
+	for _, impact := range problems.Impacts {
 		i := slices.IndexFunc(l.causes, func(c sharedCause) bool {
 			return c[0].Level == impact.Level && c[0].Cause.Headline() == impact.Cause.Headline()
 		})
@@ -61,6 +63,13 @@ func (l *problemList) fit(o *output, layOut func() layout.Page) {
 func (l *problemList) has(job string) bool {
 	return slices.ContainsFunc(slices.Concat(l.causes[:l.shown]...), func(i api.Impact) bool {
 		return i.Cause.Job == job
+	})
+}
+
+// hasAgent reports whether the list shows a problem of an agent.
+func (l *problemList) hasAgent(host string) bool {
+	return slices.ContainsFunc(slices.Concat(l.causes[:l.shown]...), func(i api.Impact) bool {
+		return i.Cause.Job == "" && i.Cause.Host == host
 	})
 }
 

@@ -79,3 +79,29 @@ func TestStatus_ShowsAnOutageOfTheHistory(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "the history is unavailable: connection refused")
 }
+
+func TestStatus_NamesWhatIsLost(t *testing.T) {
+	t.Parallel()
+	_, out, errs := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs":   api.Page[api.Job]{},
+		"GET /v1/agents": api.Page[api.Agent]{Items: []api.Agent{{Host: "a"}, {Host: "b", Barred: "no contact"}}},
+		"GET /v1/schedulers": api.Page[api.Scheduler]{Items: []api.Scheduler{
+			{Address: "s2:7300", Unreachable: "connection refused"},
+		}},
+	}).run("status")
+	require.Contains(t, out, "1 of 2 agents in service", errs)
+	require.Contains(t, out, "\nno new tasks on b: no contact\nscheduler s2:7300 is unreachable: connection refused\n")
+}
+
+func TestExplain_NamesANewSecret(t *testing.T) {
+	t.Parallel()
+	job := api.Job{Job: "web/devel/hello", Kind: api.KindService, Tasks: api.Counts{Pending: 1},
+		SecretWait:   "version 3 of web/db is not deployed",
+		LatestDeploy: &api.Deploy{Number: 2, State: api.DeploySucceeded, Message: "secret web/db, version 2"}}
+	r := newFakeAPI(t, map[string]any{"GET " + helloPath: job, "GET " + helloPath + "/tasks": api.Page[api.Task]{}})
+	for _, command := range []string{"status", "explain"} {
+		_, out, errs := r.run(command, job.Job)
+		require.Contains(t, out, job.LatestDeploy.Message, errs)
+		require.Contains(t, out, job.SecretWait)
+	}
+}
