@@ -56,7 +56,7 @@ func (v *visit) loadTokenList() (_ string, _ any, err error) {
 		return v.Tokens(v.ctx(), client.TokenFilter{State: l.State, Cursor: cursor, Limit: limit})
 	}
 	l.list, err = readPage(v, "cursor", rowsPerPage, filtered(read, func(t api.Token) bool {
-		return match.Text(l.Text, t.Description) || match.Text(l.Text, t.ID) || match.Text(l.Text, t.Team)
+		return match.Any(l.Text, []string{t.Description, t.ID, t.Team})
 	}))
 	return "Tokens", l, err
 }

@@ -25,7 +25,8 @@ func (v *visit) loadDeployList() (string, any, error) {
 			return continueInHistory(v.Deploys(v.ctx(), j.Job, limit, cursor))
 		}
 		// Earlier deploys are those of a removed job with the same name.
-		past, err := v.PastDeploys(v.ctx(), api.HistoryFilter{Job: j.Job, From: j.CreatedAt, Cursor: cursor, Limit: limit})
+		filter := api.HistoryFilter{Job: j.Job, From: j.CreatedAt, Cursor: cursor, Limit: limit}
+		past, err := v.PastDeploys(v.ctx(), filter)
 		if err != nil {
 			return endWithoutHistory[api.Deploy](err)
 		}

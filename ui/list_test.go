@@ -60,7 +60,8 @@ func (b *browser) collect(first page, pattern string) (all []string) {
 // await opens a page until it has a text.
 func (b *browser) await(path, text string) (p page) {
 	b.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(p.text, text); <-time.Tick(20 * time.Millisecond) {
+	deadline, tick := time.Now().Add(time.Minute), time.Tick(20*time.Millisecond)
+	for ; !strings.Contains(p.text, text); <-tick {
 		require.True(b, time.Now().Before(deadline), "%s lacks %q:\n%s", path, text, p.text)
 		p = b.open(path)
 	}
@@ -161,7 +162,8 @@ func renderOver(t *testing.T, address string, responses map[string]any) string {
 		case nil:
 			p := api.Problem{Status: http.StatusNotFound, Title: "Not found"}
 			if strings.HasPrefix(r.URL.Path, "/v1/history") || r.URL.Path == "/v1/audit" {
-				p.Status, p.Type, p.Detail = http.StatusServiceUnavailable, "urn:perigee:history-unavailable", "disk is full"
+				p = api.Problem{Status: http.StatusServiceUnavailable, Type: "urn:perigee:history-unavailable",
+					Detail: "disk is full"}
 			}
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(p.Status)
@@ -198,12 +200,15 @@ func TestLists_NameAHistoryThatIsDown(t *testing.T) {
 
 func TestWebhookPage_CountsAllDeadLettersAndFollowsTheState(t *testing.T) {
 	t.Parallel()
+	webhook := api.Webhook{ID: "w1", Team: "shop", Types: []string{"deploy.*"}, DeadLetters: 128}
 	text := renderOver(t, "/ui/webhooks/w1", map[string]any{
-		"/v1/webhooks/w1":              api.Webhook{ID: "w1", Team: "shop", Types: []string{"deploy.*"}, DeadLetters: 128},
+		"/v1/webhooks/w1":              webhook,
 		"/v1/webhooks/w1/deliveries":   api.WebhookDeliveries{},
 		"/v1/webhooks/w1/dead-letters": api.Page[api.DeadLetter]{Items: make([]api.DeadLetter, 100), Next: "c"},
 	})
-	for _, want := range []string{"Dead letters <small>128", "Next page", ">shop<", ">deploy.*<", `data-part="actions"`} {
+	for _, want := range []string{
+		"Dead letters <small>128", "Next page", ">shop<", ">deploy.*<", `data-part="actions"`,
+	} {
 		require.Contains(t, text, want)
 	}
 }

@@ -77,7 +77,8 @@ func (s *Server) addLogPages() {
 			}
 			p.Lines = append(p.Lines, *line)
 		}
-		p.End = cutOff(len(p.Lines) == plainLines, fmt.Sprintf("Only %d lines are shown. Download has all.", plainLines))
+		p.End = cutOff(len(p.Lines) == plainLines,
+			fmt.Sprintf("Only %d lines are shown. Download has all.", plainLines))
 		if !slices.ContainsFunc(p.Lines, func(l api.JobLogLine) bool { return l.Note == "" }) {
 			p.Why = v.emptyLogReason(o)
 		}

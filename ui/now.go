@@ -136,7 +136,7 @@ func (n *nowPage) loadDeploys(v *visit) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(v.ctx(), optionalTimeout)
 	defer cancel()
-	n.Recent, err = readPage(v, "deployed", deploysPerPage, func(cursor string, limit int) (*api.Page[api.Deploy], error) {
+	readRecent := func(cursor string, limit int) (*api.Page[api.Deploy], error) {
 		page, err := v.PastDeploys(ctx, api.HistoryFilter{
 			Team: n.Team, From: v.ui.Now().Add(-time.Hour), Workflow: "none", Cursor: cursor, Limit: limit,
 		})
@@ -144,7 +144,8 @@ func (n *nowPage) loadDeploys(v *visit) (err error) {
 			return endWithoutHistory[api.Deploy](err)
 		}
 		return withoutExtent(page, nil)
-	})
+	}
+	n.Recent, err = readPage(v, "deployed", deploysPerPage, readRecent)
 	if err != nil { // the person on call needs the rest of the page
 		n.Recent.lacksHistory(problemText(err))
 	}

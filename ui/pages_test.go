@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -13,8 +14,9 @@ import (
 func TestOutputPage_EndsALongTextAfterALine(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("a whole line\n", 30_000)
+	files := []api.Output{{Path: "log", Size: int64(len(content))}}
 	text := renderOver(t, "/ui/tasks/t1/outputs?path=log", map[string]any{
-		"/v1/tasks/t1/outputs":         api.Outputs{Task: "t1", Files: []api.Output{{Path: "log", Size: int64(len(content))}}},
+		"/v1/tasks/t1/outputs":         api.Outputs{Task: "t1", Files: files},
 		"/v1/tasks/t1/outputs/content": content,
 	})
 	require.True(t, strings.Contains(text, "a whole line\n</pre>"))
@@ -51,4 +53,20 @@ func TestRunPages_LinkARepeatedRunToItsRerun(t *testing.T) {
 	require.Contains(t, renderOver(t, "/ui"+job+"/runs/r1", responses), link)
 	responses["/v1"+job+"/workflow-runs/r1"] = api.WorkflowRun{Run: run, Tasks: []api.TaskProgress{{Name: "load"}}}
 	require.Regexp(t, "(?s)"+link+".*Timeline", renderOver(t, "/ui"+job+"/runs/r1", responses))
+}
+
+func TestSecretPage_FollowsTheState(t *testing.T) {
+	t.Parallel()
+	secret := api.StoredSecret{Name: "shop/db"}
+	text := renderOver(t, "/ui/secrets/shop/db", map[string]any{"/v1/secrets/shop/db": secret})
+	require.Regexp(t, `(?s)<body data-live>.*data-part="secret".*Versions`, text)
+}
+
+func TestJobPage_OffersItsUsageAsCSV(t *testing.T) {
+	t.Parallel()
+	s, _ := newSiteWithPendingJob(t, 1)
+	b := s.browse()
+	file := b.click(b.open("/ui/jobs/"+pendingJob), "Download CSV")
+	require.True(t, strings.HasPrefix(file.text, "team,job,"), file.text)
+	require.Equal(t, http.StatusNotFound, b.open("/ui/jobs/web/devel/none/usage.csv").status)
 }

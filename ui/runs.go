@@ -50,8 +50,8 @@ func (v *visit) loadRunList() (_ string, _ any, err error) {
 	read := v.runReader(client.RunFilter{State: l.State, Group: group}, time.Time{})
 	l.list, err = readPage(v, "cursor", rowsPerPage, read)
 	if isNotFound(err) && group != "" { // Search finds the groups of removed jobs
-		l.list, err = readHistory(v.ctx(), v, "cursor",
-			api.HistoryFilter{Job: v.job(), Group: group, States: strings.Fields(l.State), Limit: rowsPerPage}, v.PastRuns)
+		filter := api.HistoryFilter{Job: v.job(), Group: group, States: strings.Fields(l.State), Limit: rowsPerPage}
+		l.list, err = readHistory(v.ctx(), v, "cursor", filter, v.PastRuns)
 	}
 	if err != nil {
 		return "", nil, err

@@ -1,5 +1,5 @@
 // Package match decides what the filters of lists select. A filter ignores case and surrounding spaces, and an empty
-// one selects everything. With *, ? or [ab], it is a pattern for the whole text; otherwise any part of the text will do.
+// one selects everything. With *, ? or [ab], it is a pattern for whole names; otherwise any part of a name will do.
 //
 // Commands that change jobs must not select them with this package, since a part of a name selects too much.
 package match
@@ -7,6 +7,7 @@ package match
 import (
 	"errors"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +30,11 @@ func Check(filter string) error {
 func Text(filter, text string) bool {
 	filter, text = Normalize(filter), strings.ToLower(text)
 	return strings.Contains(text, filter) || isPattern(filter) && matchesSegments(filter, text)
+}
+
+// Any reports whether a filter selects one of several texts.
+func Any(filter string, texts []string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return Text(filter, text) })
 }
 
 // Job reports whether a filter selects a job, given as team/stage/name. A full name selects only that job.

@@ -59,7 +59,7 @@ func matchesAuditFilter(f api.HistoryFilter, e *record.Event) bool {
 	if !match.Job(f.Job, e.Job) || f.Stage != "" && !strings.Contains(e.Job, "/"+f.Stage+"/") {
 		return false
 	}
-	if !match.Text(f.ActorPart, e.Actor) || f.Secret != "" && !e.AuditsSecret(f.Secret) {
+	if !match.Text(f.ActorPart, e.Actor) || f.Secret != "" && !match.Any(f.Secret, e.AuditedSecrets()) {
 		return false
 	}
 	return (f.Actor == "" || f.Actor == e.Actor) && (f.Token == "" || f.Token == a.Token) &&

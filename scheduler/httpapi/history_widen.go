@@ -50,7 +50,7 @@ func isLiveAgent(v *engine.View, idOrHost string) (found bool) {
 }
 
 // widenToTaskJobs makes a filter that names a workflow select its task jobs, since a workflow has no tasks of its own.
-func (s historyHandlers) widenToTaskJobs(
+func (s *handlerDeps) widenToTaskJobs(
 	ctx context.Context, v *engine.View, f api.HistoryFilter,
 ) (api.HistoryFilter, error) {
 	workflow, sees := f.Job, callerOf(ctx).sees
@@ -67,7 +67,7 @@ func (s historyHandlers) widenToTaskJobs(
 }
 
 // mayBeWorkflow reports whether a job is a workflow, or was removed without ever having a task.
-func (s historyHandlers) mayBeWorkflow(ctx context.Context, v *engine.View, job string) (bool, error) {
+func (s *handlerDeps) mayBeWorkflow(ctx context.Context, v *engine.View, job string) (bool, error) {
 	if r := v.Job(job); r != nil {
 		return s.finder.FactsOf(v, r).Kind == api.KindWorkflow, nil
 	}

@@ -2,23 +2,19 @@ package record
 
 import (
 	"encoding/json"
-
-	"github.com/perigee-sched/perigee/internal/match"
+	"maps"
+	"slices"
 )
 
-// AuditsSecret reports whether an event is the audit entry of a write or a read of a secret that a filter selects.
-func (e *Event) AuditsSecret(filter string) bool {
+// AuditedSecrets returns the names of the secrets whose write or read an audit entry records.
+func (e *Event) AuditedSecrets() []string {
 	switch e.GetAudit().GetOperation() {
 	case "set-secret", "roll-back-secret", "remove-secret":
-		return match.Text(filter, e.Object)
+		return []string{e.Object}
 	case "read-secrets":
 		var versions map[string]json.RawMessage
 		_ = json.Unmarshal(e.Audit.After, &versions) // an entry without them names no secret
-		for name := range versions {
-			if match.Text(filter, name) {
-				return true
-			}
-		}
+		return slices.Sorted(maps.Keys(versions))
 	}
-	return false
+	return nil
 }

@@ -189,7 +189,7 @@ func typeTerms(patterns []string) (out []string) {
 
 func matchesAudit(f api.HistoryFilter, e *record.Event) bool {
 	a := e.GetAudit()
-	if f.Secret != "" && !e.AuditsSecret(f.Secret) {
+	if f.Secret != "" && !match.Any(f.Secret, e.AuditedSecrets()) {
 		return false
 	}
 	return (f.Token == "" || a.GetToken() == f.Token) && (f.Operation == "" || a.GetOperation() == f.Operation) &&
