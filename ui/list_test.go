@@ -100,7 +100,7 @@ func TestLists_ReachEveryRow(t *testing.T) {
 	require.Len(t, b.collect(b.open("/ui/tokens"), row), rows)
 	require.Len(t, b.collect(b.open("/ui/tokens?text=ROW-10+"), row), 3)
 	require.Len(t, b.collect(b.open("/ui/webhooks"), row), rows)
-	require.Contains(t, b.open("/ui/webhooks").text, "<h1>Webhooks</h1>", "no count that is only that of the page")
+	require.Contains(t, b.open("/ui/tokens").text, "<h1>Tokens</h1>", "no count that is only that of the page")
 	require.Len(t, b.collect(b.click(b.open("/ui/jobs/"+job+"/runs"), "All groups"), row), rows)
 	b.await("/ui/jobs/"+job+"/deploys", "Next page")
 	require.Len(t, b.collect(b.click(b.open("/ui/jobs/"+job), "All deploys"), row), rows)
