@@ -31,7 +31,7 @@ func withoutQuoted(log []string, d api.Diagnosis) []string {
 	quoted := 0
 	for _, line := range log {
 		if text, isOutput := strings.CutPrefix(line, tailIndent); isOutput {
-			if !strings.Contains(d.Cause, `"`+text+`"`) {
+			if !strings.Contains(d.Cause, text) {
 				return log
 			}
 			quoted++

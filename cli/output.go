@@ -78,7 +78,8 @@ Each run's files go into a directory named after the run.`,
 				return a.downloadGroup(cmd.Context(), c, runs, outputSelection{args[1:], allFiles}, dest)
 			}
 			if t.job != "" && t.rest == "" {
-				if t.rest, err = latestEndedRun(cmd.Context(), c, t.job); err != nil {
+				t.rest, err = latestEndedRun(cmd.Context(), c, t.job)
+				if err != nil {
 					return err
 				}
 				a.notice("%s/%s is the latest run that has ended", t.job, t.rest)

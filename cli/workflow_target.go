@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 // isWorkflow reports whether a job exists and is a workflow.
@@ -82,7 +83,7 @@ func latestRuns(
 	ctx context.Context, c *client.Client, job string, from time.Time, match func(*api.RunInterval) bool,
 ) ([]api.Run, error) {
 	latest := map[time.Time]api.Run{} // by the start of the interval
-	for r, err := range client.All(func(cursor string) (*api.Page[api.WorkflowRun], error) {
+	for r, err := range paging.Each(func(_ int, cursor string) (*api.Page[api.WorkflowRun], error) {
 		return c.WorkflowRuns(ctx, job, cursor, 0)
 	}) {
 		if err != nil {

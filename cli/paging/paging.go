@@ -5,6 +5,7 @@ package paging
 import (
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -71,10 +72,15 @@ func (e Extent) EmptyMessage(ifComplete string) string {
 // with the error of HistoryUnavailable.
 type Source[T any] func(limit int, cursor string) (*api.Page[T], error)
 
+// Each yields the items of a list, for a search that may stop early. It yields an error last.
+func Each[T any](get Source[T]) iter.Seq2[T, error] {
+	return client.All(func(cursor string) (*api.Page[T], error) { return get(maxPageItems, cursor) })
+}
+
 // All returns all items of a list, or fails.
 func All[T any](get Source[T]) ([]T, error) {
 	items := []T{}
-	for item, err := range client.All(func(cursor string) (*api.Page[T], error) { return get(maxPageItems, cursor) }) {
+	for item, err := range Each(get) {
 		if err != nil {
 			return nil, err
 		}
