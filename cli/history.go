@@ -149,6 +149,9 @@ func historyListCommand[T any](a *app, c *cobra.Command, p *historyFlags,
 	p.add(c)
 	_, listsTasks := any(new(T)).(*api.Task)
 	c.RunE = a.withClient(func(cmd *cobra.Command, cl *client.Client, _ []string) error {
+		if p.limit == 0 {
+			return exit.Usagef("-n must be at least 1, or -1 for all")
+		}
 		f, err := p.filter(a.now())
 		if err != nil {
 			return err

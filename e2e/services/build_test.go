@@ -62,7 +62,7 @@ func TestDeploy_FromABuild(t *testing.T) {
 		{"step-1", "4a1e", 13, []string{"env.VERSION  9f86 → 4a1e", "now has another spec, from deploy 2"}},
 		{"step-2", "9f86", 0, []string{"Deploy 2 of " + job + " succeeded"}},
 		{"step-3", "bad", 11, []string{
-			"Deploy 3 was rolled back", "    there is no database",
+			"Deploy 3 was rolled back", "there is no database",
 			"The deploy failed and was rolled back.",
 		}},
 	} {

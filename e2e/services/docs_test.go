@@ -74,7 +74,7 @@ func TestDocs_Rolling(t *testing.T) {
 	out = p.Run(0, "deploy checkout.yaml --stage prod --set githash=9f86 -m 'build 811' --author jenkins --yes")
 	p.RequireOnPage(out, "deploy 2 of ", "batch 2 (2 of 4): ", "Deploy 2 of ")
 	out = p.Run(11, "deploy checkout.yaml --stage prod --set githash=bad1 --yes -m 'build 812' --author jenkins")
-	p.RequireOnPage(out, "instance 0 failed (2 tolerated)", "    cannot open the database",
+	p.RequireOnPage(out, "instance 0 failed (2 tolerated)", "cannot open the database",
 		"error: The command exited", "  Deploy 3 was rolled back")
 	require.Regexp(t, `(?m)^  \$ perigee logs \w+-\w+$`, out)
 	require.Regexp(t, `(?m)^2 +succeeded +deploy +jenkins .* build 811$`, p.Run(0, "deploy list JOB"))

@@ -54,7 +54,7 @@ resources: {cpus: 0.05, memory: 16MiB}
 	require.Contains(t, w.Must("history", "show"), "sqlite")
 
 	limited := w.CLI("history", "task", "list", "--team", w.Team, "-n", "1")
-	require.Contains(t, limited.Stderr, "there are more")
+	require.Contains(t, limited.Stderr, "there is 1 more")
 	for _, bad := range []struct{ args, wantText string }{
 		{"task list --since soon", "write it as 30m, 3h or 7d"},
 		{"task list --from then", "is not a time"},
