@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strconv"
@@ -123,6 +124,9 @@ func (b *builder) addAppPorts(app value) {
 	mappings := app.get("container.portMappings").or(app.get("container.docker.portMappings"))
 	for _, old := range []value{app.get("container.docker.portMappings"), app.get("ipAddress.discovery.ports")} {
 		if len(old.items()) == 0 || old.path == mappings.path {
+			continue
+		}
+		if bytes.Equal(old.encode(), mappings.encode()) {
 			continue
 		}
 		if len(mappings.items()) > 0 {

@@ -131,3 +131,22 @@ func TestChecks(t *testing.T) {
 	requireImport(t, app+`"healthChecks": [{}], "readinessChecks": [{"portName": "web", "path": "/ready"}]}`,
 		"health:{http:{port:web,path:/}", "ready:{http:{port:web,path:/ready},interval:30s")
 }
+
+func TestEqualPortMappingsInBothPlaces(t *testing.T) {
+	t.Parallel()
+	const app = `{"id": "/a", "container": {"portMappings": [{"containerPort": 80, "name": "web"}],
+		"docker": {"image": "i", "network": "BRIDGE", "portMappings": [{"name": "web", "containerPort": %d}]}}}`
+	requireImport(t, fmt.Sprintf(app, 80), "container:80")
+	_, err := tryImport(fmt.Sprintf(app, 81))
+	require.ErrorContains(t, err, "contradicts container.portMappings")
+}
+
+func TestOmittedArtifactGetsOneNote(t *testing.T) {
+	t.Parallel()
+	jobs, err := tryImport(`{"id": "/a", "container": {"docker": {"image": "i"}},
+		"uris": ["file:///etc/docker.tar.bz2"]}`)
+	require.NoError(t, err)
+	notes := fmt.Sprint(jobs[0].Notes)
+	require.Contains(t, notes, "is left out")
+	require.NotContains(t, notes, "unpack it")
+}
