@@ -357,3 +357,23 @@ func TestQueue_NoMachineHelpsATaskInBackoff(t *testing.T) {
 	require.Equal(t, []int{3, 1, 2}, []int{q.Tasks, q.Helped, q.Delayed})
 	require.Contains(t, q.Waiting[0].Why, "in backoff after a failure")
 }
+
+func TestQueue_RespectsLimits(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[string]struct {
+		helped, need int
+		why          string
+	}{
+		`"host":1`: {helped: 3, need: 3},
+		`"rack":2`: {why: "its limit of 2 per rack allows no more tasks with rack r0"},
+		`"rack":3`: {helped: 1},
+	} {
+		c := newCluster(t, 2)
+		c.job("web/prod/a", `{"kind":"service","limits":{`+limit+`}}`)
+		c.add(1, "web/prod/a", record.TaskState_TASK_STATE_RUNNING, 0, 5)
+		c.add(1, "web/prod/a", record.TaskState_TASK_STATE_RUNNING, 1, 5)
+		c.add(3, "web/prod/a", pending, 0, 1)
+		q := c.queue()
+		require.Equal(t, []any{want.helped, want.need, want.why}, []any{q.Helped, q.Need, q.Waiting[0].Why}, limit)
+	}
+}

@@ -25,7 +25,7 @@ type bin struct {
 func (b *bin) Attribute(name string) (string, bool) { return b.agent.Value(name) }
 
 // machinesToPack returns how many more machines the batches need, given that a task cannot be split between machines,
-// nor use agents that its constraints exclude. Sums of resources miss both. It packs first fit decreasing.
+// nor use agents that its constraints or limits exclude. Sums of resources miss that. It packs first fit decreasing.
 func (l *load) machinesToPack(s *State, machine *placement.Status, batches []batch) (machines int) {
 	size := func(b batch) float64 {
 		var d demand
@@ -42,9 +42,15 @@ func (l *load) machinesToPack(s *State, machine *placement.Status, batches []bat
 		}
 		slots := int64(math.Ceil(b.slots - idle - roundingError))
 		previous, idle = b.lane, idle+float64(slots)-b.slots
-		slots = fill(bins, b.lane, slots)
-		for perMachine := timesFits(b.needs, machine.Total); slots > 0 && perMachine > 0; slots -= perMachine {
-			bins = append(bins, bin{free: machine.Total.Minus(b.needs.Times(min(slots, perMachine)))})
+		limits := l.limitsOf(s, b.lane)
+		slots = fill(bins, b.lane, limits, machine, slots)
+		for slots > 0 {
+			n := limits.take(machine, true, min(slots, timesFits(b.needs, machine.Total)))
+			if n == 0 {
+				break
+			}
+			bins = append(bins, bin{free: machine.Total.Minus(b.needs.Times(n))})
+			slots -= n
 			machines++
 		}
 	}
@@ -73,7 +79,7 @@ func (l *load) agentBins(s *State) (bins []bin) {
 }
 
 // fill puts slots for the tasks of a lane into bins, and returns how many are left over.
-func fill(bins []bin, w *lane, slots int64) int64 {
+func fill(bins []bin, w *lane, limits limits, machine *placement.Status, slots int64) int64 {
 	var constraints []constraint.Constraint
 	for _, text := range w.spec.Constraints {
 		// A slow pattern counts as met, since any reader could otherwise have it matched against every agent.
@@ -85,6 +91,7 @@ func fill(bins []bin, w *lane, slots int64) int64 {
 		b := &bins[i]
 		n := min(slots, timesFits(w.needs, b.free))
 		if n > 0 && b.meets(constraints) {
+			n = limits.take(cmp.Or(b.agent, machine), b.agent == nil, n)
 			b.free = b.free.Minus(w.needs.Times(n))
 			slots -= n
 		}

@@ -41,9 +41,12 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 			q.Why = "its tasks are in backoff after a failure"
 		}
 		if q.Why == "" && i < maxTrialLanes {
-			q.Why = unplaceableReason(s, []placement.Status{*machine}, w)
+			q.Why = cmp.Or(unplaceableReason(s, []placement.Status{*machine}, w), l.limitsOf(s, w).blocker(machine))
 		}
 		launchable := w.tasks
+		if q.Why == "" && i < maxTrialLanes && w.spec.Kind == api.KindService {
+			launchable = l.limitsOf(s, w).allowance(s.Observed.Agents, machine, w.tasks)
+		}
 		if n, limited := left[w.job]; limited && q.Why == "" { // runs that cannot start do not count for max_running
 			launchable = min(w.tasks, n)
 			left[w.job] -= launchable
