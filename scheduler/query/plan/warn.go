@@ -165,11 +165,36 @@ func (p *planner) checkCluster() {
 		p.Warnings = append(p.Warnings, f.Warnings()...)
 	}
 	p.checkCompetingTasks()
-	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && p.isProduction() &&
-		slices.ContainsFunc(p.observed.Agents, func(a placement.Status) bool { return a.Preemptible }) {
+	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && p.isProduction() && p.mayFitByPreemption() {
 		p.warnf("the job does not fit in the resources that are free now, but the deploy may make room by " +
 			"preempting tasks outside production")
 	}
+}
+
+// mayFitByPreemption reports whether the tasks that start together would fit if the agents with preemptible tasks were
+// empty.
+func (p *planner) mayFitByPreemption() bool {
+	o := p.observed
+	if !slices.ContainsFunc(o.Agents, func(a placement.Status) bool { return a.Preemptible }) {
+		return false
+	}
+	agents := slices.Clone(o.Agents)
+	for i := range agents {
+		if a := &agents[i]; a.Preemptible {
+			a.Holds, a.Used = false, placement.Amounts{}
+		}
+	}
+	t, err := placement.NewTrial(agents, nil, o.Overhead, &p.spec, p.runtime())
+	if err != nil {
+		return false
+	}
+	p.addAffinityTasks(t)
+	for range max(p.Fit.Needs, 1) {
+		if !t.Place() {
+			return false
+		}
+	}
+	return true
 }
 
 // checkCompetingTasks warns about pending tasks of other jobs. Placement decides task by task which one comes
