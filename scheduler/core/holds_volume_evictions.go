@@ -56,14 +56,13 @@ func (h *holds) losesNothing(i localInstance) bool {
 	return health == instance.CrashLooping || health == instance.Unplaced
 }
 
-// drainLimit returns how many instances of a service may be down while machines are. Unlike a restart, that may take
+// DrainLimit returns how many instances of a service may be down while machines are. Unlike a restart, that may take
 // hours, so the last instance stays unless the spec says otherwise.
-func (j *job) drainLimit() int {
-	n, spec := int(j.rec.Instances), j.target().class.spec
+func DrainLimit(spec *api.Spec, n int) int {
 	if spec.Availability == nil {
-		return min(j.unavailableLimit(n), n-1)
+		return min(n-spec.Keeps(n), n-1)
 	}
-	return j.unavailableLimit(n)
+	return n - spec.Keeps(n)
 }
 
 // outages caches the instances of jobs that are down, or about to be.
@@ -94,7 +93,7 @@ func (h *holds) maySpare(i localInstance, local []localInstance, down map[uint32
 			downElsewhere--
 		}
 	}
-	budget := disruption.Budget{Limit: i.job.drainLimit()}
+	budget := disruption.Budget{Limit: DrainLimit(i.job.target().class.spec, int(i.job.rec.Instances))}
 	budget.Instances[disruption.Down] = downElsewhere + others
 	stop := disruption.Stop{Purpose: disruption.Eviction, Instance: disruption.Available, IsBroken: h.losesNothing(i)}
 	return budget.Allows(stop), downElsewhere

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -43,13 +44,13 @@ func agentFor(ctx context.Context, v *engine.View, a *placement.Status, note str
 		h.Leaving = leavingTasks(v, a.ID, callerOf(ctx).sees)
 	}
 	if h := v.Hold(a.Host); h.GetAwaits() != "" {
-		out.Hold.Blocked = drainObstacle(callerOf(ctx), h)
+		out.Hold.Blocked = drainObstacle(callerOf(ctx), v, h)
 	}
 	return out
 }
 
 // drainObstacle describes the job that a drain waits for.
-func drainObstacle(c *caller, h *record.Hold) string {
+func drainObstacle(c *caller, v *engine.View, h *record.Hold) string {
 	job := record.HiddenJob
 	if c.sees(h.Awaits) {
 		job = h.Awaits
@@ -59,8 +60,27 @@ func drainObstacle(c *caller, h *record.Hold) string {
 		return "waits until the instances of " + job + " on other machines have recovered"
 	case h.Decommission:
 		return "has a volume of " + job
+	case !canEverSpare(v, h.Awaits, h.Host):
+		return job + " can never spare its instances here: they run until the drain's deadline, or `perigee kill`"
 	}
 	return "waits until " + job + " can spare its instances here"
+}
+
+// canEverSpare reports whether a drain stops a job's instances with volumes on a machine once all others are ready.
+func canEverSpare(v *engine.View, job, host string) bool {
+	r := v.Job(job)
+	spec, err := api.ParseSpec(v.Deploy(job, r.GetDeploy()).GetSpec())
+	if err != nil || spec.Kind != api.KindService {
+		return true
+	}
+	local := map[uint32]bool{}
+	v.JobVolumes(job, func(volume *record.Volume) bool {
+		if volume.Host == host && volume.IsAttached() && volume.Orphaned == "" {
+			local[volume.Instance] = true
+		}
+		return true
+	})
+	return len(local) <= core.DrainLimit(new(spec.WithDefaults()), int(r.Instances))
 }
 
 // leavingTasks returns the live tasks on a draining agent, each with the reason why it is still there.
