@@ -202,6 +202,7 @@ type TaskValues struct {
 	// What to do with results that the mark's rerun needs, and that a cleanup task may have deleted. By default the
 	// workflow's own `after_cleanup` decides, and without that the request is rejected.
 	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty"`
+	Plan         bool         `json:"plan,omitempty"` // only return the mark's refusal or warnings, and change nothing
 }
 
 // Pool limits how many runs of workflow tasks use a shared resource concurrently.

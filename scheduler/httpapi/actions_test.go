@@ -22,8 +22,9 @@ import (
 const (
 	actionsJob  = "web/prod/a"
 	actionsPath = "/v1/jobs/" + actionsJob
-	manualStep  = `"command":"./new","update":{"strategy":"canary","steps":[{"name":"look","instances":1,"manual":true}]}`
-	chain       = `{"kind":"workflow","tasks":{"a":{` + work + `},"b":{"needs":["a"],` + work + `}}}`
+	manualStep  = `"command":"./new","update":{"strategy":"canary",` +
+		`"steps":[{"name":"look","instances":1,"manual":true}]}`
+	chain = `{"kind":"workflow","tasks":{"a":{` + work + `},"b":{"needs":["a"],` + work + `}}}`
 )
 
 // actionObject is an object in some state, with the request for each action that it may have.
@@ -234,16 +235,24 @@ var actionStates = map[string]func(w *world) actionObject{
 		w.awaitDeployEnd(actionsJob, 2, api.DeployRolledBack)
 		return endedDeployObject(2, 2)
 	},
-	"earlier deploy": func(w *world) actionObject { w.deployTwice(`"command":"./slow"`); return endedDeployObject(1, 2) },
+	"earlier deploy": func(w *world) actionObject {
+		w.deployTwice(`"command":"./slow"`)
+		return endedDeployObject(1, 2)
+	},
 	"current deploy": func(w *world) actionObject {
 		w.deployTwice(`"command":"./new"`)
 		w.awaitDeployEnd(actionsJob, 2, api.DeploySucceeded)
 		return endedDeployObject(2, 2)
 	},
-	"deploy group":           func(w *world) actionObject { return w.deployGroupObject() },
-	"cancelled deploy group": func(w *world) actionObject { return w.perform(w.deployGroupObject(), "cancel-deploy-group") },
+	"deploy group": func(w *world) actionObject { return w.deployGroupObject() },
+	"cancelled deploy group": func(w *world) actionObject {
+		return w.perform(w.deployGroupObject(), "cancel-deploy-group")
+	},
 
-	"active run":            func(w *world) actionObject { w.put(actionsJob, batch); return runObject(w.startRun(api.NewRun{})) },
+	"active run": func(w *world) actionObject {
+		w.put(actionsJob, batch)
+		return runObject(w.startRun(api.NewRun{}))
+	},
 	"failed run":            func(w *world) actionObject { return runObject(w.failRun()) },
 	"run that failed twice": func(w *world) actionObject { return runObject(w.failRun(1)) },
 	"repaired run":          func(w *world) actionObject { return runObject(w.failRun(1, 0)) },
@@ -452,5 +461,25 @@ func TestActions_OfTheCallerFollowTheRoutes(t *testing.T) {
 				require.NotContains(t, actions, "resume-work", "nothing is held")
 			}
 		}
+	})
+}
+
+func TestMark_PlanReturnsTheRefusalAndChangesNothing(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.put(actionsJob, `{"kind":"workflow","tasks":{"create":{`+work+`},"load":{"needs":["create"],`+work+`},`+
+			`"check":{"needs":["load"],`+work+`},"drop":{"undoes":["create"],`+work+`}}}`)
+		run := w.startRun(api.NewRun{})
+		end := func(task string, status int) { w.end(w.awaitRunning(actionsJob+"--"+task, 1)[0].ID, status) }
+		mark := "POST " + actionsPath + "/workflow-runs/" + run + "/tasks/load/succeed "
+		end("create", 0)
+		require.Contains(t, w.send(mark+`{"plan":true,"values":{"x":"1"}}`).body, "no task takes the value x")
+		end("load", 1)
+		end("drop", 0)
+		for _, body := range []string{`{"plan":true}`, `{}`} {
+			require.Contains(t, w.send(mark+body).body, "without the resources of create, which drop has removed")
+		}
+		require.Equal(t, http.StatusOK, w.send(mark+`{"plan":true,"after_cleanup":"repeat"}`).status)
+		require.Len(t, read[api.Page[api.Run]](w, actionsPath+"/runs").Items, 1)
 	})
 }

@@ -325,7 +325,7 @@ func (r routes) workflows() {
 	write(r, operation{id: "succeed-task", route: "POST " + runsPath + "/{run}/tasks/{task}/succeed",
 		summary: "Mark a task as succeeded",
 		description: "If the run has ended, a new one continues from there. If it has a rerun already, " +
-			"the mark applies to that.",
+			"the mark applies to that. With `plan`, only returns the refusal or the warnings.",
 		perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, workflows.succeed)
 	write(r, operation{id: "rerun", route: "POST " + jobPath + "/rerun",
 		summary: "Rerun the unsuccessful tasks of a workflow's runs",

@@ -140,6 +140,8 @@ func (s workflowHandlers) succeed(
 	switch run, err := s.strandedTeardown(ctx, in); {
 	case err != nil:
 		return nil, err
+	case run != "" && b.Plan:
+		return reply(api.Written{Job: in.key()}), nil
 	case run != "":
 		return s.executeJobWrite(ctx, core.MarkTask{Job: in.key(), Run: run, Task: in.Task, Values: b.Values})
 	}
@@ -198,6 +200,9 @@ func (s workflowHandlers) mark(
 	ctx context.Context, reader *chainReader, w *record.Run, in *succeedInput, b *api.TaskValues,
 ) (*opResponse[api.Written], error) {
 	values := flow.Values(b.Values)
+	if !w.State.Terminal() && b.Plan {
+		return planMark(ctx, reader, w, in.Task, values)
+	}
 	if !w.State.Terminal() || isRetry(ctx, reader.v) {
 		return s.executeJobWrite(ctx, core.MarkTask{Job: w.Job, Run: w.Id, Task: in.Task, Values: values})
 	}
@@ -223,9 +228,39 @@ func (s workflowHandlers) mark(
 	if err != nil {
 		return nil, rerunProblem("path.run", in.Run, w, err)
 	}
-	out, err := s.executeJobWrite(ctx, core.StartRuns{Job: w.Job, Runs: []core.NewRun{run}})
+	out, err := s.executeJobWrite(ctx, core.StartRuns{Job: w.Job, Runs: []core.NewRun{run}, Plan: b.Plan})
 	if err == nil {
 		out.Body.Warnings = slices.Concat(out.Body.Warnings, preview.Warnings, flow.MarkWarnings(n, values))
 	}
 	return out, err
+}
+
+// planMark returns the refusal or the warnings of a mark in an unfinished run.
+func planMark(
+	ctx context.Context, reader *chainReader, w *record.Run, task string, values flow.Values,
+) (*opResponse[api.Written], error) {
+	if err := flow.CheckMarks(w); err != nil {
+		return nil, newProblem(http.StatusConflict, "%v", err)
+	}
+	tasks, err := reader.tasks(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	byName := tasksByName(tasks)
+	t := byName[task]
+	switch {
+	case t == nil:
+		return nil, newProblem(http.StatusNotFound, "run %s of %s has no task %s", w.Id, w.Job, task).
+			withKind("not-found")
+	case t.State == flow.Succeeded || t.IsMarkedOrKept():
+		return reply(api.Written{Job: w.Job, Warnings: flow.IgnoredValues(task, values)}), nil
+	}
+	statusOf := func(n *flow.Node) flow.TaskStatus { return byName[n.Name].Status() }
+	if err := flow.CheckMark(w, t.Node, statusOf); err != nil {
+		return nil, newProblem(http.StatusConflict, "%v", err)
+	}
+	if _, err := flow.NewMark(t.Node, values, writeRequestOf(ctx).actor); err != nil {
+		return nil, invalidInput("body.values", nil, "%v", err)
+	}
+	return reply(api.Written{Job: w.Job, Warnings: flow.MarkWarnings(t.Node, values)}), nil
 }
