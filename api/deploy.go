@@ -120,6 +120,8 @@ type Rollout struct {
 	Held   Hold   `json:"held,omitempty"`
 	Paused bool   `json:"paused,omitempty"` // true while the deploy is paused
 	Pause  string `json:"pause,omitempty"`  // who paused the deploy, and why
+	// What a person has to do so that the deploy continues; absent while it continues by itself.
+	Decision *DeployDecision `json:"decision,omitempty"`
 	// Why the deploy failed, if `update.on_failure` is `pause`: it waits until a user resumes
 	// it or rolls it back.
 	Failed string `json:"failed,omitempty"`
@@ -133,6 +135,13 @@ type Rollout struct {
 	Until      *time.Time         `json:"until,omitempty"`
 	PulseUntil *time.Time         `json:"pulse_until,omitempty"` // when the deploy holds unless another pulse arrives
 	Progress   []InstanceProgress `json:"progress,omitempty"`    // progress of each instance
+}
+
+// DeployDecision is what a deploy waits for from a person, who may also cancel it.
+type DeployDecision struct {
+	Action  string `json:"action"`  // operation that continues it: promote-deploy, resume-deploy or pulse-deploy
+	Message string `json:"message"` // the wait in one line, for people: "deploy 4 waits to be promoted"
+	Command string `json:"command"` // command line that continues it
 }
 
 // InstanceProgress is one instance during a deploy.

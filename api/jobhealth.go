@@ -8,25 +8,27 @@ type JobHealth string
 
 // The conditions of a job, the most severe first.
 const (
-	HealthDown         JobHealth = "down"          // no instance of a service is ready
-	HealthDegraded     JobHealth = "degraded"      // a service lacks instances, or they are unstable
-	HealthFailedChange JobHealth = "failed_change" // a deploy has failed, without an outage
-	HealthFailedRun    JobHealth = "failed_run"    // runs have failed, or are missing
-	HealthAtRisk       JobHealth = "at_risk"       // the job has any other problem
-	HealthDeploying    JobHealth = "deploying"     // a deploy is in progress
-	HealthWaiting      JobHealth = "waiting"       // tasks wait for placement, or are not ready yet
-	HealthRemoving     JobHealth = "removing"      // its tasks are being stopped, and then it is gone
-	HealthPaused       JobHealth = "paused"        // somebody paused it
-	HealthCancelled    JobHealth = "cancelled"     // idle, and its last run was cancelled
-	HealthIdle         JobHealth = "idle"          // nothing has to run now
-	HealthSucceeded    JobHealth = "succeeded"     // idle, and its last run succeeded
-	HealthRunning      JobHealth = "running"       // everything that should run does
+	HealthDown          JobHealth = "down"           // no instance of a service is ready
+	HealthDegraded      JobHealth = "degraded"       // a service lacks instances, or they are unstable
+	HealthFailedChange  JobHealth = "failed_change"  // a deploy has failed, without an outage
+	HealthFailedRun     JobHealth = "failed_run"     // runs have failed, or are missing
+	HealthAtRisk        JobHealth = "at_risk"        // the job has any other problem
+	HealthDeployWaiting JobHealth = "deploy_waiting" // a deploy is paused, or waits for a person in another way
+	HealthDeploying     JobHealth = "deploying"      // a deploy is in progress
+	HealthWaiting       JobHealth = "waiting"        // tasks wait for placement, or are not ready yet
+	HealthRemoving      JobHealth = "removing"       // its tasks are being stopped, and then it is gone
+	HealthPaused        JobHealth = "paused"         // somebody paused it
+	HealthCancelled     JobHealth = "cancelled"      // idle, and its last run was cancelled
+	HealthIdle          JobHealth = "idle"           // nothing has to run now
+	HealthSucceeded     JobHealth = "succeeded"      // idle, and its last run succeeded
+	HealthRunning       JobHealth = "running"        // everything that should run does
 )
 
 // JobHealths returns the conditions of a job, the most severe first.
 func JobHealths() []JobHealth {
-	return []JobHealth{HealthDown, HealthDegraded, HealthFailedChange, HealthFailedRun, HealthAtRisk, HealthDeploying,
-		HealthWaiting, HealthRemoving, HealthPaused, HealthCancelled, HealthIdle, HealthSucceeded, HealthRunning}
+	return []JobHealth{HealthDown, HealthDegraded, HealthFailedChange, HealthFailedRun, HealthAtRisk,
+		HealthDeployWaiting, HealthDeploying, HealthWaiting, HealthRemoving, HealthPaused, HealthCancelled, HealthIdle,
+		HealthSucceeded, HealthRunning}
 }
 
 // Severity decides the color in which a condition is shown.
@@ -49,7 +51,7 @@ func (h JobHealth) Severity() Severity {
 	switch h {
 	case HealthDown, HealthFailedRun, "failing", "failed", "missed":
 		return SeverityBad
-	case HealthDegraded, HealthFailedChange, HealthAtRisk:
+	case HealthDegraded, HealthFailedChange, HealthAtRisk, HealthDeployWaiting:
 		return SeverityWarning
 	case HealthDeploying, HealthWaiting, HealthRemoving:
 		return SeverityInProgress

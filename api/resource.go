@@ -222,7 +222,7 @@ type Task struct {
 	// Why a running task is not ready although its checks pass or are skipped, such as a crashed sidecar, for people.
 	ReadyWait string `json:"ready_wait,omitempty"`
 
-	Stopping  string            `json:"stopping,omitempty"`  // why the task is being stopped
+	Stopping  string            `json:"stopping,omitempty"`  // why the task is being stopped, or was once it has ended
 	Message   string            `json:"message,omitempty"`   // details of the state, for people
 	Reason    string            `json:"reason,omitempty"`    // Mesos's reason for the state, or `OUTPUTS_LOST`
 	Agent     string            `json:"agent,omitempty"`     // Mesos's ID of the agent that runs the task

@@ -18,7 +18,10 @@ type Summary struct {
 	Statuses map[string]int `json:"statuses,omitempty"`
 	// How many jobs there are, by `health`.
 	Health map[JobHealth]int `json:"health,omitempty"`
-	// Deploys in progress without their specs, newest first; at most 50.
+	// How many of the deploys in progress have a `rollout.decision`. Those that a failure has paused are problems
+	// instead.
+	DeploysWaiting int `json:"deploys_waiting,omitempty"`
+	// Deploys in progress without their specs; at most 50. Those that wait for a person come first, then the newest.
 	Deploys []Deploy `json:"deploys"`
 	// Why tasks are pending, most tasks first; at most 10 reasons.
 	Waiting []Waiting `json:"waiting"`

@@ -97,6 +97,8 @@ func (v *View) put(key string, m record.Message) {
 		v.memos.Set(m.(*record.Job).Key, new(atomic.Value))
 	} else if rest, ok := strings.CutPrefix(key, record.PrefixDeploy); ok {
 		v.invalidateMemo(rest[:max(strings.LastIndexByte(rest, '/'), 0)])
+	} else if job, ok := strings.CutPrefix(key, record.PrefixRollout); ok {
+		v.invalidateMemo(job)
 	} else if r, ok := m.(*record.Run); ok && r.Task == "" {
 		v.invalidateMemo(r.Job)
 	} else if job, ok := strings.CutPrefix(key, jobQuarantinePrefix); ok {

@@ -218,7 +218,8 @@ const maxPlannedTasks = 100
 
 func (c continuation) isAccepted() bool {
 	isForOneTask := len(c.request.From) > 0 || c.request.Mark != nil
-	if size := max(len(c.request.Graph.Nodes), int(c.request.Earlier.ChildRuns)); isForOneTask && size > maxPlannedTasks {
+	size := max(len(c.request.Graph.Nodes), int(c.request.Earlier.ChildRuns))
+	if isForOneTask && size > maxPlannedTasks {
 		return c.request.Check() == nil
 	}
 	_, _, err := c.request.Plan()

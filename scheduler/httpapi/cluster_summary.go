@@ -54,7 +54,7 @@ func (s clusterHandlers) getSummary(
 func (s clusterHandlers) completeAttention(out *api.Summary, scope summaryScope) {
 	v, c := scope.view, scope.caller
 	all := slices.Concat(attention.OfQuarantines(out.Quarantines), s.finder.OfCluster(v),
-		attention.OfGroups(v, c.seesGroup))
+		attention.OfGroups(v, c.seesGroup, out.Attention))
 	if s.Repositories != nil {
 		all = append(all, attention.OfRepositories(s.Repositories.List(v, c.asReader()))...)
 	}
@@ -140,7 +140,7 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 	out.Jobs, out.Teams, out.Deploys = map[string]int{}, []api.Team{}, []api.Deploy{}
 	out.Statuses, out.Health = map[string]int{}, map[api.JobHealth]int{}
 	var used placement.Amounts // by the current team
-	var deploying []*record.Deploy
+	var waiting, moving []*record.Deploy
 	v.Jobs("", func(r *record.Job) bool {
 		if !sees(r.Key) || r.OneOff != "" {
 			return true
@@ -151,8 +151,10 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 		}
 		f := s.finder.FactsOf(v, r)
 		used = used.Plus(f.Requested).Plus(v.Observed.Overhead.Times(f.Placed)).Plus(idleReservations(v, r.Key))
-		if f.Deploying != nil {
-			deploying = append(deploying, f.Deploying)
+		if f.AwaitsPerson {
+			waiting = append(waiting, f.Deploying)
+		} else if f.Deploying != nil {
+			moving = append(moving, f.Deploying)
 		}
 		team := &out.Teams[len(out.Teams)-1]
 		team.Used = resources(used)
@@ -174,8 +176,11 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 		addCounts(&out.Tasks, counts)
 		return true
 	})
-	out.Deploying = len(deploying)
-	slices.SortStableFunc(deploying, func(a, b *record.Deploy) int { return cmp.Compare(b.CreatedAt, a.CreatedAt) })
+	newestFirst := func(a, b *record.Deploy) int { return cmp.Compare(b.CreatedAt, a.CreatedAt) }
+	slices.SortStableFunc(waiting, newestFirst)
+	slices.SortStableFunc(moving, newestFirst)
+	deploying := slices.Concat(waiting, moving)
+	out.Deploying, out.DeploysWaiting = len(deploying), len(waiting)
 	for _, d := range deploying[:min(len(deploying), maxSummaryDeploys)] {
 		r := v.Job(d.Job)
 		out.Deploys = append(out.Deploys, s.apiDeploy(v, d, r, s.finder.FactsOf(v, r).Tasks))

@@ -151,7 +151,7 @@ func (g *liveRollout) toAPI() *api.Rollout {
 		Phase: api.RolloutPhase(enumName(phases, int32(g.phase))), Strategy: g.policy.Strategy,
 		Step: step.Index + 1, Steps: len(step.Targets), StepName: step.Name, Target: step.Target(),
 		Held: held, Paused: rec.IsPaused(), Pause: rec.PauseReason, Failed: steps.PausedByFailure(rec),
-		Back: rec.Back, Cause: rec.Cause,
+		Back: rec.Back, Cause: rec.Cause, Decision: attention.DecisionOf(g.job, rec),
 	}
 	if held != "" {
 		out.Waits = g.policy.HeldText(rec, held)

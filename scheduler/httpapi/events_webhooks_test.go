@@ -40,6 +40,8 @@ func testWebhook_IsMadeShownChangedAndRemoved(t *testing.T) {
 
 	got, err := w.Webhook(ctx, made.ID)
 	require.NoError(t, err)
+	require.Empty(t, made.Actions, "only reads have them")
+	made.Actions = got.Actions
 	require.Equal(t, made.Webhook, *got)
 	require.NotContains(t, w.do("GET", "/v1/webhooks/"+made.ID, "").body, "whsec_")
 	require.NotContains(t, w.do("GET", "/v1/webhooks", "").body, "whsec_")

@@ -38,7 +38,7 @@ type listJobsInput struct {
 	Attention bool     `query:"attention" doc:"Only jobs that need attention, for any reason"`
 	After     string   `query:"after" maxLength:"255" doc:"Only workflows that wait for this job, as team/stage/name"`
 
-	Health     string `query:"health" enum:"down,degraded,failed_change,failed_run,at_risk,deploying,waiting,removing,paused,cancelled,idle,succeeded,running" doc:"Health of the jobs"`
+	Health     string `query:"health" enum:"down,degraded,failed_change,failed_run,at_risk,deploy_waiting,deploying,waiting,removing,paused,cancelled,idle,succeeded,running" doc:"Health of the jobs"`
 	Sort       string `query:"sort" enum:"name,health,deploy,last_run" doc:"Order of the jobs: by name, which is the default; the worst health first; the newest deploy first; or the run that ended last first"`
 	Reverse    bool   `query:"reverse" doc:"Reverse the order; jobs without a run stay last"`
 	RecentRuns bool   `query:"recent_runs" doc:"Include the newest runs of each job that is not a service"`

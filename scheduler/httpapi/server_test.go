@@ -155,6 +155,8 @@ func testPending_ReportsReasonsAndAgents(t *testing.T) {
 	for _, name := range []string{"agent-1", "host-1"} {
 		one, err := w.Agent(ctx, name)
 		require.NoError(t, err)
+		require.NotEmpty(t, one.Actions)
+		one.Actions = nil // a list has none
 		require.Equal(t, agents[0], *one)
 	}
 }

@@ -110,8 +110,12 @@ func OfChecks(t *record.Task) api.Diagnosis {
 }
 
 func ofCheck(t *record.Task, kind, failure string) api.Diagnosis {
-	return api.Diagnosis{Cause: Detailed("The "+kind+" check fails", withoutAddress(failure)),
-		NextStep: "Read the task's output, and fix the program or its " + kind + " check.", Command: logsCommand(t)}
+	nextStep := "Read the task's output, and fix the program or its " + kind + " check."
+	if hasServed := t.ReadyAt != 0; hasServed {
+		nextStep = "The task has worked before: check the services that it uses, and read its output."
+	}
+	return api.Diagnosis{Cause: Detailed("The "+kind+" check fails", withoutAddress(failure)), NextStep: nextStep,
+		Command: logsCommand(t)}
 }
 
 // OfSidecars returns why a sidecar of a task, which may be nil, fails. The result is zero if none does.

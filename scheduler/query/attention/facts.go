@@ -41,6 +41,8 @@ type Facts struct {
 	Active, Waiting int
 	// Deploying is the deploy in progress, or nil.
 	Deploying *record.Deploy
+	// AwaitsPerson means that this deploy waits for a decision, and not because it has failed.
+	AwaitsPerson bool
 	// Requested is the sum of the resources requested by tasks on agents, without their executors; Placed is the number
 	// of those tasks.
 	Requested placement.Amounts
@@ -150,6 +152,8 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	latest := v.Deploy(r.Key, r.LastDeploy)
 	if isInProgress(latest) {
 		f.Deploying = latest
+		rollout := v.Rollout(r.Key)
+		f.AwaitsPerson = DecisionOf(r, rollout) != nil && !rollout.IsPausedByFailure()
 	}
 	var blocked, replaced *record.Run
 	if f.Kind == api.KindWorkflow {

@@ -39,6 +39,7 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
 		all = append(all, s.marathonProblems(r.Key)...)
+		s.blameLostNeighbor(v, r, all)
 	} else {
 		all = append(all, dependencyProblems(v, r, f, time.Now())...)
 		if f.Active > 0 { // the removal waits for their teardowns

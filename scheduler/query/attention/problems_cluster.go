@@ -103,11 +103,19 @@ func OfQuarantines(quarantines []api.Quarantine) (all []api.Attention) {
 	return all
 }
 
-// OfGroups returns the unresolved failures of the deploy groups that a caller may see.
-func OfGroups(v *engine.View, sees func(*record.Group) bool) (all []api.Attention) {
+// OfGroups returns the unresolved failures of the deploy groups that a caller may see. It leaves out those that are
+// among the known problems as the failed deploy of a job.
+func OfGroups(v *engine.View, sees func(*record.Group) bool, known []api.Attention) (all []api.Attention) {
+	type member struct{ group, job string }
+	isKnown := map[member]bool{}
+	for _, a := range known {
+		if a.Reason == api.AttentionDeployFailed {
+			isKnown[member{v.Deploy(a.Job, a.Deploy).GetGroup(), a.Job}] = true
+		}
+	}
 	now := time.Now().UnixMilli()
 	for g := range v.Groups {
-		if group.UnresolvedFailure(g, now) != "" && sees(g) {
+		if job := group.UnresolvedFailure(g, now); job != "" && !isKnown[member{g.Id, job}] && sees(g) {
 			all = append(all, groupProblem(g))
 		}
 	}

@@ -65,6 +65,9 @@ func JobHealth(r *record.Job, f *Facts, problems []api.Attention) api.JobHealth 
 	if len(problems) > 0 {
 		return JobImpact(r, f, problems).Health()
 	}
+	if f.AwaitsPerson {
+		return api.HealthDeployWaiting
+	}
 	switch status := JobStatus(r, f); status {
 	case "failing", "failed", "missed": // too recent to need attention
 		return api.HealthWaiting
