@@ -271,6 +271,7 @@ func testAccess_ActorComesFromToken(t *testing.T) {
 	require.Equal(t, "CI of web ("+id+")", w.engine.View().Deploy("web/prod/b", 1).Author)
 	var who api.Caller
 	require.NoError(t, json.Unmarshal([]byte(w.do("GET", "/v1/whoami", "", header).body), &who))
+	who.Actions = nil // they have their own test
 	require.Equal(t, api.Caller{
 		Name:   "CI of web (" + id + ")",
 		ID:     id,

@@ -42,6 +42,7 @@ func TestDeploy_ThatWaitsForAPersonSaysSoEverywhere(t *testing.T) {
 		requireWait(api.HealthDeployWaiting, "resume-deploy")
 
 		w.send("POST " + actionsPath + "/rollback")
+		w.mesos.setStuck(false)
 		w.awaitDeployEnd(actionsJob, 2, api.DeployRolledBack)
 		require.Empty(t, w.attention(actionsJob), "a person's rollback is no failed change")
 	})
@@ -77,7 +78,7 @@ func TestAttention_FailingCheckNamesAServiceOnALostMachine(t *testing.T) {
 		require.Contains(t, w.attention(actionsJob)[0].Diagnosis.NextStep, "check the services that it uses")
 		w.mesos.hold(true)
 		w.deliver(core.Update{Task: db.ID, Agent: db.Agent, State: core.MesosUnreachable, Source: core.SourceMaster})
-		require.Contains(t, w.attention(actionsJob)[0].Diagnosis.NextStep, "`web/prod/db` is down")
+		require.Contains(t, read[api.Job](w, actionsPath).Attention[0].Diagnosis.NextStep, "`web/prod/db` is down")
 	})
 }
 
