@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -95,7 +96,7 @@ func (f actionFinder) ofAgent(a *placement.Status) api.Actions {
 	hold := core.UserHold(f.v.Hold(a.Host))
 	isFrozen := hold != nil && !hold.Drain
 	isEmptied := hold.GetDrainedAt() != 0 // until then, a repeated drain may set a deadline
-	isPresent := hasAgent(f.v, a, "")
+	isPresent := a.ID != ""               // a held machine may be gone
 	return f.permitted(states{
 		"freeze-agents":       isPresent && !isFrozen,
 		"drain-agents":        isPresent && !isEmptied,
@@ -150,4 +151,12 @@ func (f actionFinder) needOf(job *record.Job, r *record.Volume) allow.Need {
 		return allow.NeededByGroupRollback
 	}
 	return allow.Unneeded
+}
+
+// quarantineOf returns the quarantine that forbids requests about a job, which may be nil.
+func (f actionFinder) quarantineOf(r *record.Job) *record.Quarantine {
+	if r == nil {
+		return nil
+	}
+	return f.v.Quarantine(api.QuarantineJob, cmp.Or(r.Workflow, r.Key))
 }

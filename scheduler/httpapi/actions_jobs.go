@@ -15,14 +15,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// quarantineOf returns the quarantine that forbids requests about a job, which may be nil.
-func (f actionFinder) quarantineOf(r *record.Job) *record.Quarantine {
-	if r == nil {
-		return nil
-	}
-	return f.v.Quarantine(api.QuarantineJob, cmp.Or(r.Workflow, r.Key))
-}
-
 // rulesOf returns the rules for a job, which may be nil. ok is false if it accepts no changes.
 func (f actionFinder) rulesOf(r *record.Job) (rules allow.Job, ok bool) {
 	if r == nil || r.OneOff != "" || allow.Change(r) != nil || f.quarantineOf(r) != nil {

@@ -106,16 +106,6 @@ func (p DeployPath) lookup(v *engine.View) (*record.Job, *record.Deploy, error) 
 		r.Key, n).withKind("not-found")
 }
 
-// deployInProgress returns the number of a job's deploy in progress, or 0 if there is none.
-func deployInProgress(v *engine.View, job string) uint32 {
-	if roll := v.Rollout(job); roll != nil {
-		if d := v.Deploy(job, roll.Deploy); d != nil && !d.State.Terminal() {
-			return d.Number
-		}
-	}
-	return 0
-}
-
 type getDeployInput struct {
 	DeployPath
 	ReadParams

@@ -353,3 +353,13 @@ func (g *liveRollout) progress(i int) api.InstanceProgress {
 	}
 	return out
 }
+
+// deployInProgress returns the number of a job's deploy in progress, or 0 if there is none.
+func deployInProgress(v *engine.View, job string) uint32 {
+	if roll := v.Rollout(job); roll != nil {
+		if d := v.Deploy(job, roll.Deploy); d != nil && !d.State.Terminal() {
+			return d.Number
+		}
+	}
+	return 0
+}
