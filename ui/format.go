@@ -79,6 +79,7 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"jobLink":    jobLink,
 
 		"pastJobLink": pastJobLink,
+		"sentence":    sentence,
 		"leftOut":     leftOut,
 		"cutOff":      cutOff,
 	}

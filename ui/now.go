@@ -17,6 +17,7 @@ type nowPage struct {
 	Counts      []api.ImpactCount
 	Omitted     int // impacts that are counted, but not listed
 	Jobs        int
+	Waiting     list[api.Deploy] // for a person
 	Deploying   list[api.Job]
 	Pending     []api.JobPending
 	Barred      []api.Agent // agents that get no new tasks, although they are not held
@@ -32,7 +33,7 @@ type nowPage struct {
 // Well reports whether nothing needs attention.
 func (n *nowPage) Well() bool {
 	return len(n.Impacts)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
-		n.Leader != nil && n.Leader.SlowMaster == ""
+		n.Waiting.IsEmpty() && n.Leader != nil && n.Leader.SlowMaster == ""
 }
 
 func (n *nowPage) setImpacts(s *api.Summary) {
@@ -43,6 +44,13 @@ func (n *nowPage) setImpacts(s *api.Summary) {
 	for _, count := range s.Jobs {
 		n.Jobs += count
 	}
+}
+
+func (n *nowPage) setWaiting(s *api.Summary) {
+	n.Waiting.Listed = s.Deploys[:min(s.DeploysWaiting, len(s.Deploys))] // those come first
+	omitted := s.DeploysWaiting - len(n.Waiting.Listed)
+	n.Waiting.listEnd = leftOut(omitted, "more deploy", "more deploys", "Deploys in progress has them.")
+	n.Waiting.total = s.DeploysWaiting
 }
 
 // ImpactsEnd returns the end of the list of impacts.
@@ -99,6 +107,7 @@ func (n *nowPage) loadSummary(v *visit) error {
 	}
 	n.Agents, n.Works, n.Quarantines = summary.Agents.Total, summary.Holds, summary.Quarantines
 	n.setImpacts(summary)
+	n.setWaiting(summary)
 	if n.Team == "" && summary.Agents.Inactive+summary.Agents.Barred > 0 {
 		return n.loadAgents(v)
 	}
@@ -130,7 +139,9 @@ const deploysPerPage = 25
 
 func (n *nowPage) loadDeploys(v *visit) (err error) {
 	deploying := v.jobReader(client.JobFilter{Team: n.Team, State: "deploying", Workflow: "none"})
-	n.Deploying, err = readPage(v, "deploying", deploysPerPage, deploying)
+	n.Deploying, err = readPage(v, "deploying", deploysPerPage, filtered(deploying, func(j api.Job) bool {
+		return !slices.ContainsFunc(n.Waiting.Listed, func(d api.Deploy) bool { return d.Job == j.Job })
+	}))
 	if err != nil {
 		return err
 	}

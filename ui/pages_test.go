@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 )
 
 func TestOutputPage_EndsALongTextAfterALine(t *testing.T) {
@@ -69,4 +70,17 @@ func TestJobPage_OffersItsUsageAsCSV(t *testing.T) {
 	file := b.click(b.open("/ui/jobs/"+pendingJob), "Download CSV")
 	require.True(t, strings.HasPrefix(file.text, "team,job,"), file.text)
 	require.Equal(t, http.StatusNotFound, b.open("/ui/jobs/web/devel/none/usage.csv").status)
+}
+
+func TestPages_SayThatADeployWaitsForAPerson(t *testing.T) {
+	t.Parallel()
+	s, c := newSiteWithPendingJob(t, 1)
+	_, err := c.PauseDeploy(t.Context(), pendingJob, 1, "lunch", client.WriteOptions{})
+	require.NoError(t, err)
+	b := s.browse()
+	for _, path := range []string{"", "/jobs", "/jobs/" + pendingJob, "/jobs/" + pendingJob + "/deploys/1"} {
+		text := b.await("/ui"+path, "Deploy 1 is paused").text
+		require.Equal(t, 1, strings.Count(text, "lunch"), path)
+		require.NotRegexp(t, "All is well|in progress", text, path)
+	}
 }
