@@ -77,7 +77,7 @@ func testBuilds_FollowTheTasks(t *testing.T) {
 	requireBuilds := func(want string) {
 		t.Helper()
 		w.awaitReady(job, 4)
-		require.Regexp(t, "  "+want+` +(-|deploy 2 is waiting for promotion: .*)\n`, w.must("job", "list"))
+		require.Regexp(t, "  "+want+` +(-|deploy 2 waits to be promoted: .*)\n`, w.must("job", "list"))
 	}
 	deploy("a", "4be1c0f", allAtOnce)
 	deploy("b", "9f86d08", oneCanary, "--detach=true")

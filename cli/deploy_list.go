@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/api/overview"
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/paging"
@@ -152,21 +152,28 @@ func watchDeploy(
 	return awaitDeploy(ctx, o, c, d, timeout, api.DeploySucceeded)
 }
 
+// decisionStates has the state of a deploy that waits for a person, by the action that continues it.
+var decisionStates = map[string]string{
+	"promote-deploy": "waiting for promotion", "pulse-deploy": "waiting for a pulse", "resume-deploy": "paused",
+}
+
 // deployState returns the state of a deploy in its color, or what it waits for if somebody has to act.
 func (o *output) deployState(d *api.Deploy) string {
-	if wait, ok := overview.WaitOf(d); ok {
-		return o.paint(yellow, wait.State)
+	switch r := d.Rollout; {
+	case r != nil && r.Decision != nil:
+		return o.paint(yellow, cmp.Or(decisionStates[r.Decision.Action], "waiting for a person"))
+	case r != nil && isHeldByJob(r):
+		return o.paint(yellow, "paused with its job")
 	}
 	return o.state(string(d.State))
 }
 
 // deployWaitNote says what a deploy waits for and how to continue it, or returns "". d may be nil.
 func deployWaitNote(d *api.Deploy) string {
-	wait, ok := overview.WaitOf(d)
-	if !ok {
+	if d == nil || d.Rollout == nil || d.Rollout.Decision == nil {
 		return ""
 	}
-	return fmt.Sprintf("deploy %d is %s: `%s`", d.Number, wait.State, wait.Command)
+	return fmt.Sprintf("%s: `%s`", d.Rollout.Decision.Message, d.Rollout.Decision.Command)
 }
 
 func deployKind(d *api.Deploy) string {

@@ -25,7 +25,7 @@ func jobConditionPhrase(o *output, j *api.Job) string {
 	switch h {
 	case api.HealthSucceeded, "failed":
 		return "has " + o.health(h)
-	case api.HealthFailedChange, api.HealthFailedRun:
+	case api.HealthFailedChange, api.HealthFailedRun, api.HealthDeployWaiting:
 		return "has a " + o.health(h)
 	case "missed":
 		return "has " + o.health(h) + " a run"

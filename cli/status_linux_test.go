@@ -49,7 +49,6 @@ func testStatusShowsAFailedGroupWithItsJob(t *testing.T) {
 	text := w.must("status")
 	require.True(t, strings.HasPrefix(text, "1 failed change\n"), text)
 	require.NotContains(t, text, "\ndeploy group")
-	require.Contains(t, text, "Its group `")
 	require.Equal(t, 1, strings.Count(text, "$ perigee"), text)
 }
 

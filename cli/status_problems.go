@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/overview"
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -27,9 +26,11 @@ type problemList struct {
 type sharedCause []api.Impact
 
 func newProblemList(s *api.Summary) *problemList {
-	problems := overview.ProblemsOf(s)
-	l := &problemList{omitted: problems.Omitted, counts: problems.Counts}
-	for _, impact := range problems.Impacts {
+	l := &problemList{omitted: -len(s.Impacts), counts: s.ImpactCounts}
+	for _, c := range s.ImpactCounts {
+		l.omitted += c.Total
+	}
+	for _, impact := range s.Impacts {
 		i := slices.IndexFunc(l.causes, func(c sharedCause) bool {
 			return c[0].Level == impact.Level && c[0].Cause.Headline() == impact.Cause.Headline()
 		})
