@@ -291,6 +291,8 @@ type TimedAction struct {
 	Until  time.Time `json:"until"`        // when the change is reverted
 	Revert string    `json:"revert"`       // what happens then, for people: "scale to 3"
 	By     string    `json:"by,omitempty"` // who requested the change
+	// Number of instances that a temporary scale returns to; absent for other changes, and with autoscaling.
+	Instances *int `json:"instances,omitempty"`
 }
 
 // TimedKind is the kind of change that a timed action makes.

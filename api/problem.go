@@ -10,6 +10,9 @@ import (
 // ProblemNoRoute is the type of a Problem about a path or method that the API does not have.
 const ProblemNoRoute = "urn:perigee:no-route"
 
+// ProblemKeyReused is the type of a Problem about an idempotency key that another request has used.
+const ProblemKeyReused = "urn:perigee:idempotency-key-reused"
+
 // Problem is an error, as RFC 9457 problem details.
 type Problem struct {
 	// Machine-readable kind of the problem: urn:perigee: and a word; absent when the status is sufficient.

@@ -11,23 +11,18 @@ import (
 // maxJSON is the maximum size of a spec as JSON. It exceeds every valid spec.
 const maxJSON = 2 * api.MaxSpec
 
-// JSON converts a spec from YAML to JSON, which the API then checks. It reads YAML as job files do, but no
+// JSON converts a document from YAML to JSON. It reads YAML as job files do, but no
 // other file, and fills in no variables. name stands for the text in errors, each of which is an *Error.
 func JSON(name, text string) (json.RawMessage, error) {
 	f := newFile(name, []byte(text))
-	trees, err := f.parse()
-	switch {
-	case err != nil:
+	tree, err := f.parseOne()
+	if err != nil {
 		return nil, err
-	case len(trees) == 0:
-		return nil, f.fail(strict.Position{}, "is empty")
-	case len(trees) > 1:
-		return nil, f.fail(trees[1].At, "a second document: a spec is one")
 	}
 	w := new(jsonWriter)
-	w.writeValue(trees[0])
+	w.writeValue(tree)
 	if w.Len() > maxJSON {
-		return nil, f.fail(trees[0].At, "has more than %d bytes once aliases are expanded", maxJSON)
+		return nil, f.fail(tree.At, "has more than %d bytes once aliases are expanded", maxJSON)
 	}
 	return json.RawMessage(w.String()), nil
 }

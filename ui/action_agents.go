@@ -2,24 +2,30 @@ package ui
 
 import (
 	"context"
-	"fmt"
+	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/english"
 )
 
-func (s *Server) addAgentsActions() {
-	s.addActions(areaRoute, holdActions(true)...) // registered before the page, since values may contain slashes
-	s.addActions(agentRoute, holdActions(false)...)
-	s.addActions("/ui/agents", bulkHoldActions()...)
+func (s *Server) addAgentActions() {
+	for _, h := range holdOps() {
+		s.addActions(areaRoute, h.onSeveral(func(v *visit) []string { return []string{v.arg("agent")} }))
+	}
+	for _, h := range holdOps() {
+		s.addActions(agentRoute, h.onOne())
+		s.addActions("/ui/agents", h.onSeveral(func(v *visit) []string { return v.selection("agent") }))
+	}
 }
 
 // holdOp is an operation that holds agents or ends a hold.
 type holdOp struct {
-	name, label, done string
+	name, label, verb string
 	drains            bool
 	explain           string
 	fields            []field
@@ -28,119 +34,151 @@ type holdOp struct {
 	) (*api.AgentsChanged, error)
 }
 
-// holdOps returns the operations on agents. Without several, they act on a single agent and have no
-// batch size.
-func holdOps(several bool) []holdOp {
+func holdOps() []holdOp {
 	duration := durationField("for", "For", "Activates the agents after this time.")
-	drainFields := []field{durationField("deadline", "Deadline", "Stops the remaining tasks after this time.")}
-	if several {
-		drainFields = append(drainFields, field{
-			Name:  "batch",
-			Label: "At a time",
-			Type:  "number",
-			Help:  "Drains at most this many agents at a time. Leave it empty to drain all.",
-		})
-	}
+	deadline := durationField("deadline", "Deadline", "Stops the remaining tasks after this time.")
 	return []holdOp{
-		{name: "freeze", label: "Freeze", done: "frozen", send: (*client.Client).FreezeAgents,
+		{name: "freeze", label: "Freeze", verb: "Froze", send: (*client.Client).FreezeAgents,
 			fields:  []field{reasonField(), duration},
-			explain: "The agents get no new tasks. Running tasks stay."},
-		{name: "drain", label: "Drain", done: "being drained", drains: true, send: (*client.Client).DrainAgents,
-			fields: append([]field{reasonField(), duration}, drainFields...),
-			explain: "The agents get no new tasks, and running tasks are moved. " +
+			explain: "A frozen agent gets no new tasks. Running tasks stay."},
+		{name: "drain", label: "Drain", verb: "Started to drain", drains: true, send: (*client.Client).DrainAgents,
+			fields: []field{reasonField(), duration, deadline},
+			explain: "A drained agent gets no new tasks, and its tasks are moved. " +
 				"Replacements of a service's instances start first, and as many keep serving as their job wants."},
-		{name: "decommission", label: "Decommission", done: "being decommissioned", drains: true,
-			send: (*client.Client).DecommissionAgents, fields: append([]field{reasonField()}, drainFields...),
-			explain: "Drains the agents permanently: they get no new tasks until other agents have taken their place."},
-		{
-			name:    "activate",
-			label:   "Activate",
-			done:    "active",
-			send:    (*client.Client).ActivateAgents,
-			explain: "The agents get new tasks again.",
-		},
+		{name: "decommission", label: "Decommission", verb: "Started to decommission", drains: true,
+			send: (*client.Client).DecommissionAgents, fields: []field{reasonField(), deadline},
+			explain: "Drains an agent permanently: it gets no new tasks until another has taken its place."},
+		{name: "activate", label: "Activate", verb: "Activated", send: (*client.Client).ActivateAgents,
+			explain: "An active agent gets new tasks again."},
 	}
 }
 
-// holdActions returns the actions for the agent in the path, or for all agents of an area.
-func holdActions(area bool) (all []*action) {
-	for _, h := range holdOps(area) {
-		a := h.action(func(v *visit, _ url.Values) []string { return []string{v.arg("agent")} })
-		a.fields = func(*visit) ([]field, error) { return slices.Clone(h.fields), nil }
-		if !area {
-			a.explain = strings.NewReplacer("The agents get", "The agent gets",
-				"the agents permanently: they get no new tasks until other agents have taken their place",
-				"the agent permanently: it gets no new tasks until another has taken its place").Replace(h.explain)
+// onOne returns the action for the agent in the path.
+func (h holdOp) onOne() *action {
+	a := h.action(func(v *visit) []string { return []string{v.arg("agent")} })
+	a.basis = func(v *visit, _ url.Values) (subject, error) {
+		agent, err := v.Agent(v.ctx(), v.arg("agent"))
+		if err != nil {
+			return subject{}, err
 		}
-		all = append(all, a)
+		s := subject{Name: agent.Host, Facts: []fact{{"State", describeHold(agent.Hold)}},
+			settings: url.Values{"reason": {""}}}
+		if agent.Hold != nil {
+			s.settings.Set("reason", agent.Hold.Reason)
+		}
+		return s, nil
 	}
-	return all
+	return a
 }
 
-// bulkHoldActions returns the actions for selected agents and areas, which are in the query parameter
-// agent.
-func bulkHoldActions() (all []*action) {
-	for _, h := range holdOps(true) {
-		a := h.action(func(_ *visit, form url.Values) []string { return strings.Fields(form.Get("agents")) })
-		a.fields = func(v *visit) ([]field, error) {
-			agents := slices.Compact(slices.Sorted(slices.Values(v.r.URL.Query()["agent"])))
-			if len(agents) == 0 {
-				return nil, &api.Problem{
-					Status: 400, Title: "No agent is chosen", Detail: "Choose some agents in the list first.",
-				}
-			}
-			return append([]field{{Name: "agents", Label: "Agents", Help: "Host names, or racks such as rack=r1.",
-				Type: "textarea", Value: strings.Join(agents, "\n"), Required: true}}, h.fields...), nil
-		}
-		all = append(all, a)
+// onSeveral returns the action for the agents and areas, such as rack=r1, that a request names.
+func (h holdOp) onSeveral(selected func(*visit) []string) *action {
+	if h.drains {
+		h.fields = append(slices.Clone(h.fields), field{Name: "batch", Label: "At a time", Type: "number",
+			Help: "Drains at most this many agents at a time. Leave it empty to drain all."})
 	}
-	return all
+	a := h.action(selected)
+	a.basis = func(v *visit, _ url.Values) (subject, error) { return v.agentsBasis(selected(v)) }
+	return a
+}
+
+// agentsBasis has a fact for each state that the named agents are in.
+func (v *visit) agentsBasis(names []string) (subject, error) {
+	if len(names) == 0 {
+		return subject{}, &api.Problem{
+			Status: http.StatusBadRequest, Title: "No agent is chosen", Detail: "Choose some agents in the list first.",
+		}
+	}
+	all, err := v.Agents(v.ctx())
+	if err != nil {
+		return subject{}, err
+	}
+	hostsByState := map[string][]string{}
+	for i := range all {
+		if a := &all[i]; slices.ContainsFunc(names, func(name string) bool { return namesAgent(name, a) }) {
+			state := describeHold(a.Hold)
+			hostsByState[state] = append(hostsByState[state], a.Host)
+		}
+	}
+	const maxHostsNamed = 8
+	s := subject{Name: english.List(names, 3), version: digestOf(hostsByState)}
+	for _, state := range slices.Sorted(maps.Keys(hostsByState)) {
+		s.Facts = append(s.Facts, fact{english.List(hostsByState[state], maxHostsNamed), state})
+	}
+	return s, nil
+}
+
+// namesAgent reports whether a name is an agent's host, its ID, or an area that it is in.
+func namesAgent(name string, a *api.Agent) bool {
+	attribute, value, isArea := strings.Cut(name, "=")
+	if !isArea {
+		return name == a.Host || name == a.ID
+	}
+	actual, ok := attributeOf(a, attribute)
+	return ok && actual == value
+}
+
+// describeHold returns what was requested for a machine, without its progress.
+func describeHold(h *api.AgentHold) string {
+	if h == nil {
+		return "active"
+	}
+	text := holdVerb(h.State) + factIf(h.Area != "", " with "+h.Area) + factIf(h.By != "", " by "+h.By)
+	text += factIf(h.Until != nil, ", until "+factTime(h.Until))
+	text += factIf(h.Deadline != nil, ", deadline "+factTime(h.Deadline))
+	return withRemark(text, h.Reason)
 }
 
 // action returns an action that performs h on the agents that a request names.
-func (h *holdOp) action(agents func(*visit, url.Values) []string) *action {
+func (h holdOp) action(selected func(*visit) []string) *action {
 	return &action{name: h.name, operation: h.name + "-agents", label: h.label, danger: h.drains, explain: h.explain,
-		warn: func(v *visit, form url.Values) []string { return h.sourceWarnings(v, agents(v, form)) },
-		do: func(v *visit, form url.Values) (string, string, error) {
-			r := api.AgentsRequest{Agents: agents(v, form), Reason: form.Get("reason")}
-			duration, err := formDuration(form, "for")
+		fields: staticFields(h.fields...),
+		warn:   func(v *visit) []string { return h.sourceWarnings(v, selected(v)) },
+		do: func(v *visit, in submission) (result, error) {
+			r, err := agentsRequest(selected(v), in.Values)
 			if err != nil {
-				return "", "", err
+				return result{}, err
 			}
-			deadline, err := formDuration(form, "deadline")
+			changed, err := h.send(v.Client, v.ctx(), r, in.options())
 			if err != nil {
-				return "", "", err
+				return result{}, err
 			}
-			if form.Get("batch") != "" {
-				r.Batch, err = formInt(form, "batch", "the number of agents at a time")
-				if err != nil {
-					return "", "", err
-				}
-			}
-			r.For, r.Deadline = api.Duration(duration), api.Duration(deadline)
-			changed, err := h.send(v.Client, v.ctx(), r, writeOptions())
-			if err != nil {
-				return "", "", err
-			}
-			result := fmt.Sprintf("%d agents are %s.", len(changed.Hosts), h.done)
 			if len(changed.Hosts) == 1 {
-				result = changed.Hosts[0] + " is " + h.done + "."
+				return result{text: h.verb + " " + changed.Hosts[0] + "."}, nil
 			}
-			if !h.drains && len(changed.Warnings) > 0 { // the form of a drain has shown its warnings
-				result += " " + strings.Join(changed.Warnings, ". ") + "."
-			}
-			return result, "", nil
+			return result{text: h.verb + " " + english.Count(len(changed.Hosts), "agent") + "."}, nil
 		}}
 }
 
+func agentsRequest(agents []string, values url.Values) (api.AgentsRequest, error) {
+	r := api.AgentsRequest{Agents: agents, Reason: values.Get("reason")}
+	duration, err := formDuration(values, "for")
+	if err != nil {
+		return r, err
+	}
+	deadline, err := formDuration(values, "deadline")
+	if err != nil {
+		return r, err
+	}
+	r.For = api.Duration(duration)
+	r.Deadline = api.Duration(deadline)
+	if values.Get("batch") == "" {
+		return r, nil
+	}
+	if r.Batch, err = formInt(values, "batch"); err == nil && r.Batch == 0 { // the API would read it as all
+		err = fieldError{"batch", "enter at least 1, or leave it empty to drain all"}
+	}
+	return r, err
+}
+
 // sourceWarnings names the jobs that a drain would move, and that may not start elsewhere.
-func (h *holdOp) sourceWarnings(v *visit, agents []string) []string {
-	if !h.drains || !v.May("check-sources", "") {
+func (h holdOp) sourceWarnings(v *visit, agents []string) []string {
+	if !h.drains {
 		return nil
 	}
 	report, err := v.Client.CheckSources(v.ctx(), api.SourceCheckRequest{Agents: agents})
 	if err != nil {
-		return []string{"Images and artifacts were not checked: " + problemText(err)}
+		return []string{"Images and artifacts were not checked: " + describeError(err)}
 	}
 	return report.Warnings
 }

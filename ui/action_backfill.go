@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -17,9 +18,9 @@ const inputTimeLayout = "2006-01-02T15:04"
 func backfillAction() *action {
 	return &action{name: "backfill", operation: "backfill", label: "Backfill",
 		explain: "Starts a run for each interval that starts in this range, is over, and has no successful run.",
-		fields:  backfillFields,
+		basis:   jobBasis(), fields: backfillFields, previewLabel: "Show what would run",
 		preview: func(v *visit, form url.Values) ([]string, error) {
-			plan, err := requestBackfill(v, form, true)
+			plan, err := requestBackfill(v, form, true, client.WriteOptions{})
 			if err != nil {
 				return nil, err
 			}
@@ -29,17 +30,17 @@ func backfillAction() *action {
 			}
 			return lines, nil
 		},
-		do: func(v *visit, form url.Values) (string, string, error) {
-			result, err := requestBackfill(v, form, false)
+		do: func(v *visit, in submission) (result, error) {
+			added, err := requestBackfill(v, in.Values, false, in.options())
 			if err != nil {
-				return "", "", err
+				return result{}, err
 			}
-			lines, next := describeBackfill(result), ""
-			if len(result.Runs) > 0 {
-				lines[0], next = english.Plural(len(result.Runs), "run has", "runs have")+" been added.",
-					runGroupPath(v.job(), result.Group)
+			lines, next := describeBackfill(added), ""
+			if len(added.Runs) > 0 {
+				lines[0] = "Added " + english.Count(len(added.Runs), "run") + "."
+				next = runGroupPath(v.job(), added.Group)
 			}
-			return strings.Join(lines, " "), next, nil
+			return result{text: strings.Join(lines, " "), next: next}, nil
 		}}
 }
 
@@ -64,7 +65,7 @@ func backfillFields(v *visit) ([]field, error) {
 	}, ignoreAfterFields(j.Spec)...), nil
 }
 
-func requestBackfill(v *visit, form url.Values, plan bool) (*api.Backfilled, error) {
+func requestBackfill(v *visit, form url.Values, plan bool, o client.WriteOptions) (*api.Backfilled, error) {
 	j, err := v.Job(v.ctx(), v.job())
 	if err != nil {
 		return nil, err
@@ -78,11 +79,11 @@ func requestBackfill(v *visit, form url.Values, plan bool) (*api.Backfilled, err
 	if err != nil {
 		return nil, err
 	}
-	b.Limit, err = formInt(form, "limit", "the number of runs at a time")
+	b.Limit, err = formInt(form, "limit")
 	if err != nil {
 		return nil, err
 	}
-	return v.Backfill(v.ctx(), v.job(), b, writeOptions())
+	return v.Backfill(v.ctx(), v.job(), b, o)
 }
 
 func parseBound(form url.Values, name string, zone *time.Location) (time.Time, error) {
@@ -91,7 +92,7 @@ func parseBound(form url.Values, name string, zone *time.Location) (time.Time, e
 			return at, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%s must be a date and a time, such as 2026-01-31T00:00", name)
+	return time.Time{}, fieldError{name, "enter a date and a time, such as 2026-01-31T00:00"}
 }
 
 // describeBackfill returns a line with the dates that run, followed by omissions.

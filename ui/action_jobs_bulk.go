@@ -2,10 +2,13 @@ package ui
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/english"
 )
@@ -13,64 +16,91 @@ import (
 // maxBulkJobs is the maximum number of jobs that one form changes.
 const maxBulkJobs = 1000
 
-// bulkJobActions returns the actions that apply to several jobs. The selected jobs are in the form values called job.
+// bulkJobActions returns the actions that apply to the jobs in the query.
 func bulkJobActions() []*action {
-	selectedJobs := func(v *visit) ([]field, error) {
-		jobs := v.r.URL.Query()["job"]
-		if len(jobs) == 0 {
-			return nil, &api.Problem{
-				Status: 400, Title: "No job is chosen", Detail: "Choose some jobs in the list first.",
-			}
-		}
-		return []field{
-			{Name: "jobs", Label: english.Plural(len(jobs), "job", "jobs"), Type: "textarea",
-				Value: strings.Join(jobs, "\n"), Required: true}, reasonField(),
-		}, nil
-	}
-	forEachJob := func(done string, do func(
-		v *visit, job, reason string,
-	) error) func(*visit, url.Values) (string, string, error) {
-		return func(v *visit, form url.Values) (string, string, error) {
-			var failed []string
-			jobs, more := strings.Fields(form.Get("jobs")), ""
-			if len(jobs) > maxBulkJobs {
-				return "", "", fmt.Errorf("these are %d jobs, and nothing was changed: choose at most %d at once",
-					len(jobs), maxBulkJobs)
-			}
-			for _, job := range jobs {
-				if err := do(v, job, form.Get("reason")); err != nil {
-					failed = append(failed, job+": "+problemText(err))
-				}
-			}
-			if n := len(failed); n > 0 {
-				if n > strict.MaxProblems {
-					failed, more = failed[:strict.MaxProblems], fmt.Sprintf("\nand %d more", n-strict.MaxProblems)
-				}
-				return "", "", fmt.Errorf("%d of %d jobs were not changed:\n%s%s",
-					n, len(jobs), strings.Join(failed, "\n"), more)
-			}
-			return english.Plural(len(jobs), "job is", "jobs are") + " " + done + ".", "", nil
-		}
-	}
 	return []*action{
-		{name: "pause", operation: "pause-job", label: "Pause", danger: true, fields: selectedJobs, basis: jobsBasis,
+		{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: jobsBasis,
 			explain: "Stops all instances of these services, and starts nothing of these jobs until they are resumed.",
-			do: forEachJob("paused", func(v *visit, job, reason string) error {
-				_, err := v.PauseJob(v.ctx(), job, reason, writeOptions())
+			fields:  staticFields(reasonField()),
+			do: forEachJob("Paused", func(v *visit, job, reason string, o client.WriteOptions) error {
+				_, err := v.PauseJob(v.ctx(), job, reason, o)
 				return err
 			})},
-		{name: "resume", operation: "resume-job", label: "Resume", fields: selectedJobs, basis: jobsBasis,
+		{name: "resume", operation: "resume-job", label: "Resume", basis: jobsBasis,
 			explain: "Starts these jobs again.",
-			do: forEachJob("resumed", func(v *visit, job, _ string) error {
-				_, err := v.ResumeJob(v.ctx(), job, writeOptions())
+			do: forEachJob("Resumed", func(v *visit, job, _ string, o client.WriteOptions) error {
+				_, err := v.ResumeJob(v.ctx(), job, o)
 				return err
 			})},
-		{name: "bounce", operation: "bounce-job", label: "Restart all", fields: selectedJobs, basis: jobsBasis,
+		{name: "bounce", operation: "bounce-job", label: "Restart all", basis: jobsBasis,
 			explain: "Replaces every instance of these services. Each keeps running until its replacement is ready.",
-			do: forEachJob("restarting", func(v *visit, job, reason string) error {
-				_, err := v.Bounce(v.ctx(), job, api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}},
-					writeOptions())
+			fields:  staticFields(reasonField()),
+			do: forEachJob("Started to restart", func(v *visit, job, reason string, o client.WriteOptions) error {
+				_, err := v.Bounce(v.ctx(), job, api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}}, o)
 				return err
 			})},
 	}
+}
+
+// jobsBasis is the basis of an action on the selected jobs. It has one fact for each.
+func jobsBasis(v *visit, _ url.Values) (subject, error) {
+	jobs := v.selection("job")
+	switch n := len(jobs); {
+	case n == 0:
+		return subject{}, &api.Problem{
+			Status: http.StatusBadRequest, Title: "No job is chosen", Detail: "Choose some jobs in the list first.",
+		}
+	case n > maxBulkJobs:
+		return subject{}, &api.Problem{Status: http.StatusBadRequest, Title: "Too many jobs",
+			Detail: fmt.Sprintf("%d jobs are chosen: choose at most %d at once.", n, maxBulkJobs)}
+	}
+	s := subject{Name: english.Count(len(jobs), "job"), jobs: jobs}
+	var revisions []uint64
+	for _, job := range jobs {
+		j, err := v.Job(v.ctx(), job)
+		if isNotFound(err) { // the action reports it, and changes the others
+			s.Facts = append(s.Facts, fact{job, "does not exist"})
+			continue
+		}
+		if err != nil {
+			return subject{}, err
+		}
+		state := fmt.Sprint("deploy ", j.Deploy)
+		if j.Paused {
+			state += ", paused " + pauseFact(j).Value
+		}
+		s.Facts = append(s.Facts, fact{job, state})
+		revisions = append(revisions, j.IntentRevision)
+	}
+	s.version = digestOf(revisions)
+	return s, nil
+}
+
+type jobChange func(v *visit, job, reason string, o client.WriteOptions) error
+
+// forEachJob returns an action's function that changes each of the selected jobs. verb says what it did.
+func forEachJob(verb string, change jobChange) func(*visit, submission) (result, error) {
+	return func(v *visit, in submission) (result, error) {
+		jobs := in.subject.jobs
+		var failed []string
+		for _, job := range jobs {
+			if err := change(v, job, in.Get("reason"), in.optionsFor(job)); err != nil {
+				failed = append(failed, job+": "+describeError(err))
+			}
+		}
+		n := len(failed)
+		if n == 0 {
+			return result{text: verb + " " + english.Count(len(jobs), "job") + "."}, nil
+		}
+		if n > strict.MaxProblems {
+			failed = append(failed[:strict.MaxProblems], fmt.Sprintf("and %d more", n-strict.MaxProblems))
+		}
+		return result{}, fmt.Errorf("%s %d of %s, but not these:\n%s",
+			verb, len(jobs)-n, english.Count(len(jobs), "job"), strings.Join(failed, "\n"))
+	}
+}
+
+// selection returns the distinct values of a query parameter, which are the rows chosen in a list.
+func (v *visit) selection(name string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(v.r.URL.Query()[name])))
 }

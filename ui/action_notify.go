@@ -2,9 +2,7 @@ package ui
 
 import (
 	"errors"
-	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -15,7 +13,8 @@ const autoFormat = "what the address suggests"
 // notifyAction returns the action that creates a notification.
 func notifyAction() *action {
 	return &action{name: "notify", operation: "create-webhook", label: "Notify people",
-		explain: "Sends messages about a team's jobs: at most one in 5 minutes, and none while nothing happens.",
+		explain:      "Sends messages about a team's jobs: at most one in 5 minutes, and none while nothing happens.",
+		needsNoBasis: "it adds a webhook, and changes none",
 		fields: func(v *visit) ([]field, error) {
 			all := []field{
 				{
@@ -36,7 +35,7 @@ func notifyAction() *action {
 					Name:     "team",
 					Label:    "Team",
 					Required: true,
-					Value:    strings.TrimSuffix(v.teamPrefix(), "/"),
+					Value:    v.soleTeam(),
 					Help:     "* is all teams.",
 				},
 				{Name: "job", Label: "Jobs", Help: "A pattern such as shop/prod/*, or empty for all jobs of the team."},
@@ -50,18 +49,18 @@ func notifyAction() *action {
 			}
 			return all, nil
 		},
-		do: func(v *visit, form url.Values) (string, string, error) {
+		do: func(v *visit, in submission) (result, error) {
 			q := api.WebhookRequest{
-				URL:    api.NotificationURL(form.Get("url")),
-				Team:   strings.TrimSpace(form.Get("team")),
-				Job:    strings.TrimSpace(form.Get("job")),
-				Format: form.Get("format"),
+				URL:    api.NotificationURL(in.Get("url")),
+				Team:   formName(in.Values, "team"),
+				Job:    formName(in.Values, "job"),
+				Format: in.Get("format"),
 			}
 			if q.Format == autoFormat {
 				q.Format = api.FormatFor(q.URL)
 			}
 			for _, t := range api.Topics() {
-				if form.Get(t.Name) != "" {
+				if isChecked(in.Values, t.Name) {
 					q.Types = append(q.Types, t.Types...)
 				}
 			}
@@ -69,15 +68,16 @@ func notifyAction() *action {
 			q.Types = slices.Compact(q.Types)
 			switch {
 			case q.Format == "":
-				return "", "", errors.New("the URL is neither Slack's nor Teams': choose which messages it accepts")
+				return result{}, fieldError{"format",
+					"the URL is neither Slack's nor Teams': choose which messages it accepts"}
 			case len(q.Types) == 0:
-				return "", "", errors.New("choose what the messages are about")
+				return result{}, errors.New("choose what the messages are about")
 			}
-			created, err := v.CreateWebhook(v.ctx(), q, writeOptions())
+			created, err := v.CreateWebhook(v.ctx(), q, in.options())
 			if err != nil {
-				return "", "", err
+				return result{}, err
 			}
-			return "From now on, people are notified. Send a test to see whether it works.",
-				pathOf("ui/webhooks", created.ID), nil
+			text := "Created the notification. Send a test to see whether it works."
+			return result{text: text, next: pathOf("ui/webhooks", created.ID)}, nil
 		}}
 }

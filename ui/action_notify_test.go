@@ -29,9 +29,9 @@ func TestNotify_FromAPage(t *testing.T) {
 	require.Contains(t, p.text, "choose which messages it accepts")
 	form.Set("format", "slack")
 	p = b.read(b.PostForm(host+"/ui/webhooks/do/notify", form))
-	require.Contains(t, p.text, "people are notified")
+	require.Contains(t, p.text, "Created the notification")
 	require.Contains(t, b.open("/ui/webhooks").text, "deploy.failed, deploy.paused, deploy.rolled_back")
 	require.NotContains(t, p.text, "/hooks/x", "whoever knows the address can write there")
-	p = b.read(b.PostForm(p.url+"/do/remove", nil))
+	p = b.submit(p.url+"/do/remove", nil)
 	require.Contains(t, p.text, "There are no webhooks")
 }

@@ -1,17 +1,22 @@
 package ui
 
-import (
-	"net/url"
-)
+import "net/url"
 
-func (s *Server) addRepositoriesActions() {
+func (s *Server) addRepositoryActions() {
 	s.addActions(repositoryRoute, &action{name: "check", operation: "check-repository", label: "Check now",
 		explain: "Fetches the newest commit and deploys it.",
-		do: func(v *visit, _ url.Values) (string, string, error) {
+		basis: func(v *visit, _ url.Values) (subject, error) {
+			r, err := v.Repository(v.ctx(), v.arg("repository"))
+			if err != nil {
+				return subject{}, err
+			}
+			return subject{Name: "repository " + r.Name, Facts: []fact{{"URL", r.URL}, {"Ref", r.Ref}}}, nil
+		},
+		do: func(v *visit, _ submission) (result, error) {
 			r, err := v.CheckRepository(v.ctx(), v.arg("repository"))
 			if err != nil {
-				return "", "", err
+				return result{}, err
 			}
-			return "Checked " + r.Name + ": " + string(r.State) + ".", "", nil
+			return result{text: "Checked " + r.Name + "."}, nil
 		}})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func rollbackAction() *action {
-	return &action{name: "rollback", operation: "roll-back", label: "Roll back", danger: true, basis: jobBasis,
+	return &action{name: "rollback", operation: "roll-back", label: "Roll back", danger: true, basis: jobBasis(),
 		explain: "Deploys the spec of an earlier deploy again. While a deploy is in progress, it undoes that one.",
 		fields: func(v *visit) ([]field, error) {
 			j, err := v.Job(v.ctx(), v.job())
@@ -23,44 +23,32 @@ func rollbackAction() *action {
 			if to.Value == "" && j.RollbackTo != 0 {
 				to.Value = fmt.Sprint(j.RollbackTo)
 			}
-			return []field{to, {Name: "message", Label: "Reason"}}, nil
+			return []field{to, reasonField()}, nil
 		},
-		preview: previewRollback,
-		do:      rollBack,
+		preview: previewRollback, previewLabel: "Show what would change",
+		do: rollBack,
 	}
 }
 
 // rollBack returns to the deploy in the form, and never to a default, which may have changed since it was shown.
-func rollBack(v *visit, form url.Values) (note, next string, err error) {
-	basis, err := submittedBasis(form)
+func rollBack(v *visit, in submission) (result, error) {
+	to, err := rollbackTarget(in.Values)
 	if err != nil {
-		return "", "", err
+		return result{}, err
 	}
-	r := api.RollbackRequest{DeployNotes: api.DeployNotes{Message: form.Get("message")}, BasedOn: &basis}
-	r.To, err = rollbackTarget(form)
+	if to == 0 {
+		return result{}, fieldError{"to", "enter the number of the deploy to return to"}
+	}
+	r := api.RollbackRequest{To: to, BasedOn: &in.job().IntentRevision}
+	r.Message = in.Get("reason")
+	d, err := v.Rollback(v.ctx(), v.job(), r, in.jobOptions())
 	if err != nil {
-		return "", "", err
+		return result{}, err
 	}
-	if r.To == 0 {
-		return "", "", errors.New("enter the number of the deploy to return to")
+	if !d.Changed {
+		return deployResult(d, fmt.Sprintf("Nothing to change: the job already had the spec of deploy %d.", to)), nil
 	}
-	precondition, err := v.jobPrecondition(form)
-	if err != nil {
-		return "", "", err
-	}
-	d, err := v.Rollback(v.ctx(), v.job(), r, precondition)
-	if err == nil && !d.Changed {
-		return deployResult(d, nil, fmt.Sprintf("Nothing to change: the job already has the spec of deploy %d.", r.To))
-	}
-	return deployResult(d, err, "The rollback has begun.")
-}
-
-// PreviewLabel returns the text of the button that refreshes the preview.
-func (f form) PreviewLabel() string {
-	if f.name == "rollback" {
-		return "Show what would change"
-	}
-	return "Show what would run"
+	return deployResult(d, "Started the rollback."), nil
 }
 
 // rollbackTarget returns the deploy in a form, or 0 for the default.
@@ -68,7 +56,7 @@ func rollbackTarget(form url.Values) (uint32, error) {
 	text := strings.TrimSpace(form.Get("to"))
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil && text != "" {
-		return 0, fmt.Errorf("%q is not the number of a deploy", text)
+		return 0, fieldError{"to", "enter the number of a deploy"}
 	}
 	return uint32(n), nil
 }
@@ -90,11 +78,13 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 		return nil, fmt.Errorf("%s has no earlier successful deploy with another spec", j.Job)
 	}
 	to, err := v.Deploy(v.ctx(), j.Job, number)
+	if isNotFound(err) {
+		return nil, fieldError{"to", problemText(err)}
+	}
 	if err != nil {
 		return nil, err
 	}
-	lines := []string{strings.TrimSuffix(
-		fmt.Sprintf("Returns to deploy %d by %s: %s", number, to.Author, firstLine(to.Message)), ": ")}
+	lines := []string{"Returns to deploy " + describeDeploy(to)}
 	if to.Spec == nil || j.Spec == nil {
 		return append(lines, "Its spec is no longer kept."), nil
 	}

@@ -46,7 +46,7 @@ func parseResources(form url.Values) (*api.RunResources, error) {
 	for _, name := range []string{"cpus", "memory", "disk", "gpus"} {
 		if text := form.Get("resources." + name); text != "" {
 			if err := own.Set(name, text); err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
+				return nil, fieldError{"resources." + name, err.Error()}
 			}
 		}
 	}

@@ -6,24 +6,20 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/english"
 )
 
 const (
-	parameterField   = "parameter." // followed by the name
-	againField       = "again"
-	lostOutputsField = "lost_outputs"
+	parameterField = "parameter." // followed by the name
+	againField     = "again"
 )
 
 // startRunAction starts a run, with the values of the run in the query `like` if there is one. The scheduler decides
 // whether that is a rerun.
 func startRunAction() *action {
 	return &action{name: "run", operation: "start-runs", label: "Run", explain: "Starts a run with these parameters.",
-		fields: (*visit).runFields, do: (*visit).startRun}
+		basis: jobBasis(pauseFact), fields: (*visit).runFields, do: (*visit).startRun}
 }
 
 // runFormSubjects returns the job of the form, and the run in its query. Without one, that is an empty run.
@@ -65,109 +61,53 @@ func (v *visit) isRerunRefused(id string) bool {
 	return ok && p.Status == http.StatusConflict
 }
 
-// shownValue returns the value that the form shows for a parameter: that of the previous run, or else the default.
-func shownValue(name string, p api.Parameter, previous *api.Run) (value string, ok bool) {
-	if value, ok = previous.Parameters[name]; ok || p.Default == nil {
-		return value, ok
-	}
-	return *p.Default, true
-}
-
+// parameterInput returns the field of a parameter, with the value of the previous run, or else the default.
 func parameterInput(name string, p api.Parameter, previous *api.Run) field {
-	value, hasValue := shownValue(name, p, previous)
+	value, hasValue := previous.Parameters[name]
+	if !hasValue && p.Default != nil {
+		value = *p.Default
+	}
 	mayBeEmpty := p.Default != nil || hasValue && value == ""
-	f := field{Name: parameterField + name, Label: name, Help: p.Description, Value: value, Required: !mayBeEmpty}
-	switch {
-	case len(p.Values) > 0:
+	f := field{Name: parameterField + name, Locations: []string{"parameters." + name}, Label: name,
+		Help: p.Description, Value: value, Required: !mayBeEmpty}
+	if len(p.Values) > 0 {
 		f.Type, f.Options = "select", p.Values
-		if hasValue && !slices.Contains(p.Values, value) { // or the browser would choose another
+		if !slices.Contains(p.Values, value) { // or the browser would choose one
 			f.Options = slices.Concat([]string{value}, p.Values)
 		}
-	case strings.ContainsAny(value, "\r\n"): // a text input drops them
-		f.Type = "textarea"
 	}
 	return f
 }
 
-// lineFeeds undoes what a browser does to the line breaks of a form's value.
-var lineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-
-// submittedValue returns the value of a parameter, which is the shown one byte for byte unless the user has edited it.
-func submittedValue(form url.Values, name string, p api.Parameter, previous *api.Run) string {
-	shown, _ := shownValue(name, p, previous)
-	value := lineFeeds.Replace(form.Get(parameterField + name))
-	if value == lineFeeds.Replace(shown) {
-		return shown
-	}
+// submittedValue returns the value of a parameter. An emptied number or boolean stands for the default.
+func submittedValue(values url.Values, name string, p api.Parameter) string {
+	value := values.Get(parameterField + name)
 	if _, err := (api.Parameter{Type: p.Type}).Check(name, value); value == "" && err != nil && p.Default != nil {
-		return *p.Default // no number or boolean is empty
+		return *p.Default
 	}
 	return value
 }
 
-func (v *visit) startRun(form url.Values) (note, next string, err error) {
+func (v *visit) startRun(in submission) (result, error) {
 	j, previous, err := v.runFormSubjects()
 	if err != nil {
-		return "", "", err
+		return result{}, err
 	}
-	resources, err := parseResources(form)
+	resources, err := parseResources(in.Values)
 	if err != nil {
-		return "", "", err
+		return result{}, err
 	}
-	run := api.NewRun{Parameters: map[string]string{}, Resources: resources, AfterCleanup: afterCleanupOf(form)}
+	run := api.NewRun{Parameters: map[string]string{}, Resources: resources, AfterCleanup: afterCleanupOf(in.Values)}
 	if previous.EndedAt != nil {
 		run.RerunOf = previous.ID // with the same variables and priority
 	}
 	for name, p := range j.Spec.Parameters {
-		run.Parameters[name] = submittedValue(form, name, p, previous)
+		run.Parameters[name] = submittedValue(in.Values, name, p)
 	}
-	request := api.StartRuns{Runs: []api.NewRun{run}, Again: form.Get(againField) != ""}
-	w, err := v.SubmitRuns(v.ctx(), v.job(), request, writeOptions())
+	request := api.StartRuns{Runs: []api.NewRun{run}, Again: isChecked(in.Values, againField)}
+	w, err := v.SubmitRuns(v.ctx(), v.job(), request, in.options())
 	if err != nil {
-		return "", "", err
+		return result{}, err
 	}
-	return "The run has started.", pathOf("ui/jobs", v.job(), "runs", w.Runs[0]), nil
-}
-
-// rerunGroupAction repeats the failures of the group in the query.
-func rerunGroupAction() *action {
-	return &action{name: "rerun", operation: "rerun-group", label: "Repeat failures",
-		explain: "Starts a new run for each run in the group that failed or was cancelled.",
-		fields:  (*visit).rerunGroupFields, do: (*visit).rerunGroup}
-}
-
-func (v *visit) rerunGroupFields() ([]field, error) {
-	j, err := v.Job(v.ctx(), v.job())
-	if err != nil {
-		return nil, err
-	}
-	fields := afterCleanupFields(j.Spec)
-	request := api.RerunGroup{Group: v.query("group"), AfterCleanup: api.AfterCleanupKeep, Plan: true}
-	plan, err := v.RerunGroup(v.ctx(), v.job(), request, client.WriteOptions{})
-	if err != nil || plan.OutputsLost == 0 {
-		return fields, nil // submitting the form reports the error
-	}
-	return append(fields, field{Name: lostOutputsField, Type: "checkbox", Label: "Also repeat " +
-		english.Count(plan.OutputsLost, "run") + " whose command succeeded, but whose outputs were lost"}), nil
-}
-
-func (v *visit) rerunGroup(form url.Values) (note, next string, err error) {
-	request := api.RerunGroup{Group: v.query("group"), LostOutputs: form.Get(lostOutputsField) != "",
-		AfterCleanup: afterCleanupOf(form)}
-	result, err := v.RerunGroup(v.ctx(), v.job(), request, writeOptions())
-	if err != nil {
-		return "", "", err
-	}
-	note = english.Plural(len(result.Runs), "run has", "runs have") + " started."
-	if result.OutputsLost > 0 {
-		note += " " + english.Plural(result.OutputsLost, "run with lost outputs was", "runs with lost outputs were") +
-			" left out."
-	}
-	if result.Superseded > 0 {
-		note += " " + english.Plural(result.Superseded, "run has", "runs have") + " been superseded outside the group."
-	}
-	if result.Expired > 0 {
-		note += " " + english.Plural(result.Expired, "run is", "runs are") + " no longer kept, and cannot be repeated."
-	}
-	return note, v.groupPath(), nil
+	return result{text: "Started the run.", next: pathOf("ui/jobs", v.job(), "runs", w.Runs[0])}, nil
 }

@@ -2,61 +2,73 @@ package ui
 
 import (
 	"context"
+	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-func (s *Server) addVolumesActions() {
+// addVolumeActions registers the actions on the volume in the query.
+func (s *Server) addVolumeActions() {
 	s.addActions("/ui/volumes",
-		volumeAction("abandon", "Abandon", "is abandoned", (*client.Client).AbandonVolume,
+		volumeAction("abandon", "Abandon", "Abandoned", (*client.Client).AbandonVolume,
 			"Stops the instance, and starts it with empty volumes, if possible on another agent. "+
 				"The old data is kept, and you can reattach it."),
-		volumeAction("reattach", "Reattach", "belongs to its instance again", (*client.Client).ReattachVolume,
+		volumeAction("reattach", "Reattach", "Reattached", (*client.Client).ReattachVolume,
 			"Restarts the instance on this volume, and abandons the volumes that it has got since."),
-		volumeAction("accept", "Accept", "is accepted", (*client.Client).AcceptVolume,
+		volumeAction("accept", "Accept", "Accepted", (*client.Client).AcceptVolume,
 			"Starts the job's spec on data that a deploy has opened which the scheduler does not know of."),
 		chooseMachineAction(),
-		volumeAction("remove", "Remove", "is being removed", (*client.Client).RemoveVolume,
+		volumeAction("remove", "Remove", "Started to remove", (*client.Client).RemoveVolume,
 			"Destroys the volume with all its data. This cannot be undone."),
-		volumeAction("forget", "Forget", "is forgotten", (*client.Client).ForgetVolume,
+		volumeAction("forget", "Forget", "Forgot", (*client.Client).ForgetVolume,
 			"Drops the volume from the list without erasing it, since its machine is gone for good."))
 }
 
-type volumeChange func(*client.Client, context.Context, string, string, client.WriteOptions) (*api.Changed, error)
+func volumeBasis(v *visit, _ url.Values) (subject, error) {
+	volume, err := v.Volume(v.ctx(), v.query("volume"))
+	if err != nil {
+		return subject{}, err
+	}
+	return subject{Name: volume.Describe(), confirmation: volume.Job, Facts: []fact{
+		{"ID", volume.ID},
+		{"State", withRemark(string(volume.State), volume.Orphaned)},
+		{"Used by", factIf(volume.Task != "", "a task")},
+		{"Copies on", strings.Join(volume.Copies, ", ")},
+		{"Rival volumes", strings.Join(volume.Rivals, ", ")},
+		{"Opened by", factIf(volume.UnknownDeploy != 0, fmt.Sprint("the unknown deploy ", volume.UnknownDeploy))},
+	}}, nil
+}
 
-// volumeAction returns an action on the volume in the query. The API checks the typed confirmation.
-func volumeAction(name, label, outcome string, change volumeChange, explain string) *action {
+type volumeChange func(
+	c *client.Client, ctx context.Context, id, confirmation string, o client.WriteOptions,
+) (*api.Changed, error)
+
+// volumeAction returns an action on a volume. verb says what it did.
+func volumeAction(name, label, verb string, change volumeChange, explain string) *action {
 	return &action{name: name, operation: name + "-volume", label: label, explain: explain, danger: true,
-		fields: func(v *visit) ([]field, error) {
-			volume, err := v.Volume(v.ctx(), v.query("volume"))
-			if err != nil {
-				return nil, err
-			}
-			help := "This is " + volume.Describe() + "."
-			return []field{{Name: "job", Label: "Type " + volume.Job + " to confirm", Required: true, Help: help}}, nil
-		},
-		do: func(v *visit, form url.Values) (string, string, error) {
-			_, err := change(v.Client, v.ctx(), v.query("volume"), form.Get("job"), writeOptions())
-			return "Volume " + v.query("volume") + " " + outcome + ".", "", err
+		basis: volumeBasis,
+		do: func(v *visit, in submission) (result, error) {
+			_, err := change(v.Client, v.ctx(), v.query("volume"), in.subject.confirmation, in.options())
+			return result{text: verb + " " + in.subject.Name + "."}, err
 		}}
 }
 
-// chooseMachineAction returns the action that reattaches a volume on one of the machines that have it.
+// chooseMachineAction reattaches a volume on one of the machines that have it.
 func chooseMachineAction() *action {
-	a := volumeAction("reattach", "Choose a machine", "", nil,
-		"Uses the data on one machine from now on. Make sure that no task still runs on the others.")
-	confirmation := a.fields
-	a.name = "choose"
-	a.fields = func(v *visit) ([]field, error) {
-		fields, err := confirmation(v)
-		host := field{Name: "host", Label: "Host name of the machine with the current data", Required: true}
-		return append([]field{host}, fields...), err
-	}
-	a.do = func(v *visit, form url.Values) (string, string, error) {
-		_, err := v.ReattachVolumeOn(v.ctx(), v.query("volume"), form.Get("job"), form.Get("host"), writeOptions())
-		return "Volume " + v.query("volume") + " is on " + form.Get("host") + ".", "", err
-	}
-	return a
+	return &action{name: "choose", operation: "reattach-volume", label: "Choose a machine", danger: true,
+		explain: "Uses the data on one machine from now on. Make sure that no task still runs on the others.",
+		basis:   volumeBasis,
+		fields: staticFields(
+			field{Name: "host", Label: "Host name of the machine with the current data", Required: true}),
+		do: func(v *visit, in submission) (result, error) {
+			host := formName(in.Values, "host")
+			if host == "" {
+				return result{}, fieldError{"host", "enter one of the machines that have the volume"}
+			}
+			_, err := v.ReattachVolumeOn(v.ctx(), v.query("volume"), in.subject.confirmation, host, in.options())
+			return result{text: "Chose the data on " + host + "."}, err
+		}}
 }

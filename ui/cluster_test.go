@@ -13,5 +13,5 @@ func TestPages_NameTheCluster(t *testing.T) {
 		require.Contains(t, p.text, "· qa-east · Perigee</title>")
 		require.Contains(t, p.text, ">qa-east</span>")
 	}
-	require.Contains(t, b.open(host+"/ui/pools/do/remove?pool=web/db").text, `In the cluster <b class="cluster">qa-east`)
+	require.Contains(t, b.open(host+"/ui/pools/do/set").text, `In the cluster <b class="cluster">qa-east`)
 }

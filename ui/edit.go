@@ -1,17 +1,14 @@
 package ui
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client/inprocess"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 )
 
@@ -19,9 +16,12 @@ import (
 type editPage struct {
 	Job, Path     string
 	Text, Message string
-	Confirm       string // text that must be typed before deploying
+	Confirm       field  // its label is the text that must be typed before deploying
+	Key           string // idempotency key
 	Plan          *api.Plan
-	Problem       *api.Problem
+	Planned       string // digest of the text and its plan
+	Error         string
+	Mistakes      []api.ProblemField // in the text
 	Source        jobSource
 	Basis         string // an editBasis
 	Conflict      *editConflict
@@ -29,6 +29,9 @@ type editPage struct {
 
 func (s *Server) addEditPages() {
 	s.addPage(jobRoute+"/edit", "edit", func(v *visit) (string, any, error) {
+		if err := v.readForm("start-deploy"); err != nil {
+			return "", nil, err
+		}
 		e, err := v.loadEditedJob()
 		if err != nil {
 			return "", nil, err
@@ -36,7 +39,7 @@ func (s *Server) addEditPages() {
 		text, err := v.specText(e.job)
 		return "Edit " + v.job(), &editPage{
 			Job: v.job(), Path: pathOf("ui/jobs", v.job()), Text: text, Source: loadJobSource(v),
-			Basis: e.basis().String(),
+			Basis: e.basis().String(), Key: v.formKey(),
 		}, err
 	})
 	s.addOutcomePage()
@@ -58,8 +61,8 @@ func (v *visit) specText(j *api.Job) (string, error) {
 		if !spec.PerAgent && spec.Autoscale == nil {
 			spec.Instances = &j.Instances // the job may have been scaled since the deploy
 		}
-		if slices.ContainsFunc(j.Timed, func(t api.TimedAction) bool { return t.Action == api.TimedScale }) {
-			spec.Instances = nil // the number would make a temporary scale permanent
+		if timed := timedAction(j, api.TimedScale); timed != nil && timed.Instances != nil {
+			spec.Instances = timed.Instances // this number leaves the temporary scale as it is
 		}
 	case api.KindWorkflow: // hide the fields that a spec encodes even if they are empty
 		shown = struct {
@@ -77,12 +80,11 @@ func (v *visit) specText(j *api.Job) (string, error) {
 	return strings.TrimPrefix(string(text), "---\n"), err
 }
 
-// handleEdit plans or deploys the spec from the editor. It sends the text to the API unchanged, so that
-// errors are reported as usual.
+// handleEdit plans or deploys the spec from the editor.
 func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 	v, err := s.newVisit(r)
 	if err == nil {
-		err = v.readForm("plan-job")
+		err = v.readForm("start-deploy")
 	}
 	if err != nil {
 		s.fail(w, r, err)
@@ -93,23 +95,19 @@ func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 		Path:    pathOf("ui/jobs", v.job()),
 		Text:    r.PostFormValue("spec"),
 		Message: r.PostFormValue("message"),
-		Confirm: v.confirmationText(),
+		Confirm: field{Label: v.confirmationText(nil)},
+		Key:     v.formKey(),
 		Basis:   cmp.Or(r.PostFormValue("rebase"), r.PostFormValue(basisField)),
 	}
-	deploy, err := p.submit(v)
-	if deploy != nil {
-		if len(deploy.Warnings) > 0 {
-			v.setNote(w, "Warning: "+strings.Join(deploy.Warnings, "; "))
-		}
-		http.Redirect(w, r, outcomePath(v.job(), deploy.Outcome), http.StatusSeeOther)
+	accepted, err := s.submissions.once(v, p.Key, p.submit)
+	if accepted != nil {
+		v.leave(w, accepted)
 		return
-	}
-	if err != nil && !errors.As(err, &p.Problem) {
-		p.Problem = &api.Problem{Title: "Invalid job spec", Detail: err.Error()}
 	}
 	p.Source = loadJobSource(v)
 	status := http.StatusOK
-	if p.Problem != nil {
+	if err != nil {
+		p.showError(err)
 		status = http.StatusUnprocessableEntity
 	} else if p.Conflict != nil {
 		status = http.StatusConflict
@@ -117,9 +115,13 @@ func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 	s.render(w, v, status, "edit", "Edit "+v.job(), p)
 }
 
-// submit returns the deploy of the text, or else adds its plan or its conflict to the page.
-func (p *editPage) submit(v *visit) (*api.WrittenDeploy, error) {
-	spec, err := v.ui.JSON(p.Text)
+var errNotPlanned = errors.New("this text or its effect differs from the plan that was shown, so nothing was " +
+	"deployed. Check the new plan, and deploy again")
+
+// submit deploys the text if the user has seen its plan. Otherwise it adds the plan or a conflict to the page.
+func (p *editPage) submit(v *visit) (*acceptance, error) {
+	sent := v.r.PostForm
+	spec, err := v.ui.ParseSpec(p.Job, p.Text)
 	if err != nil {
 		return nil, err
 	}
@@ -131,54 +133,51 @@ func (p *editPage) submit(v *visit) (*api.WrittenDeploy, error) {
 	if err != nil || p.Conflict != nil {
 		return nil, err
 	}
-	if v.r.PostFormValue("do") != "deploy" {
-		if err = v.post("/v1/jobs/"+v.job()+"/plan", spec, &p.Plan); err == nil {
-			p.Plan.Changes = withJSONValues(p.Plan.Changes)
-		}
+	request := &api.DeployRequest{Spec: spec, BasedOn: &opened.intent}
+	request.Message = p.Message
+	if err := p.loadPlan(v, request); err != nil || sent.Get("do") != "deploy" {
 		return nil, err
 	}
-	if p.Confirm != "" && strings.TrimSpace(v.r.PostFormValue("confirm")) != p.Confirm {
-		return nil, &api.Problem{
-			Title: "Not confirmed", Detail: "Type " + p.Confirm + " to confirm: preview the changes again.",
-		}
+	if sent.Get("planned") != p.Planned {
+		return nil, errNotPlanned
 	}
-	var deploy *api.WrittenDeploy
-	request := map[string]any{"spec": spec, "message": p.Message, "based_on": opened.intent}
-	err = v.post("/v1/jobs/"+v.job()+"/deploys", request, &deploy)
-	var problem *api.Problem
-	if errors.As(err, &problem) && problem.Type == api.ProblemSuperseded {
-		p.Conflict, _ = v.findEditConflict(opened) // without it, the problem still names the newer change
+	if err := p.Confirm.confirm(sent); err != nil {
+		return nil, err
 	}
-	return deploy, err
+	deploy, err := v.StartDeploy(v.ctx(), request, client.WriteOptions{IdempotencyKey: p.Key})
+	if err != nil {
+		p.Key = keyAfter(err, p.Key)
+		p.Conflict, _ = v.findEditConflict(opened) // without it, the error still names a newer change
+		return nil, err
+	}
+	return &acceptance{note: note{Warnings: deploy.Warnings}, next: outcomePath(p.Job, deploy.Outcome)}, nil
 }
 
-// post sends JSON to the API as the visitor.
-func (v *visit) post(path string, body, out any) error {
-	text, err := json.Marshal(body)
-	if err != nil {
+func (p *editPage) loadPlan(v *visit, request *api.DeployRequest) (err error) {
+	if p.Plan, err = v.Plan(v.ctx(), request); err != nil {
 		return err
 	}
-	r, err := http.NewRequestWithContext(v.ctx(), http.MethodPost, "http://perigee"+path, bytes.NewReader(text))
-	if err != nil {
-		return err
+	p.Plan.Changes = withJSONValues(p.Plan.Changes)
+	// Capacity and the steps change by themselves, and are left out.
+	p.Planned = digestOf(lineFeeds.Replace(p.Text), p.Plan.Digest, formatJSON(p.Plan.Changes))
+	return nil
+}
+
+// showError lists the mistakes in the text beside it, by the names of the spec's fields.
+func (p *editPage) showError(err error) {
+	if invalid, ok := errors.AsType[fieldError](err); ok {
+		p.Confirm.Error = sentence(invalid.message)
+		p.Error = correctFields
+		return
 	}
-	r.Header.Set("Content-Type", "application/json")
-	if v.session != nil {
-		r.Header.Set("Authorization", "Bearer "+v.session.Token)
+	problem, ok := errors.AsType[*api.Problem](err)
+	if !ok || len(problem.Errors) == 0 {
+		p.Error = describeError(err)
+		return
 	}
-	resp, err := inprocess.Transport{API: v.ui.API, Parent: v.r}.RoundTrip(r)
-	if err != nil {
-		return err
+	p.Error = correctFields
+	for _, mistake := range problem.Errors {
+		mistake.Location = strings.TrimPrefix(strings.TrimPrefix(mistake.Location, "body."), "spec.")
+		p.Mistakes = append(p.Mistakes, mistake)
 	}
-	defer resp.Body.Close()
-	text, err = io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode >= http.StatusBadRequest {
-		p := &api.Problem{Status: resp.StatusCode, Title: http.StatusText(resp.StatusCode)}
-		_ = json.Unmarshal(text, p) // without a problem document, the title must do
-		return p
-	}
-	return json.Unmarshal(text, out)
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -94,13 +95,56 @@ func TestEdit_AcceptsUnchangedJobs(t *testing.T) {
 		text := textarea.FindStringSubmatch(shown.text)[1]
 		require.NotContains(t, text, "cpus: 0\n")
 		form := url.Values{"spec": {strings.ReplaceAll(text, "\n", "\r\n")}, "confirm": {spec.Job}}
-		require.Contains(t, b.submit(editor, form).text, "Nothing changes.", spec.Job)
-		form.Set("do", "deploy")
-		deployed := b.read(b.PostForm(editor, form))
+		planned := b.submit(editor, form)
+		require.Contains(t, planned.text, "Nothing changes.", spec.Job)
+		deployed := b.send(planned, url.Values{"do": {"deploy"}, "confirm": {spec.Job}})
 		require.Equal(t, http.StatusOK, deployed.status, deployed.text)
 		after, err := c.Job(t.Context(), spec.Job)
 		require.NoError(t, err)
 		require.Equal(t, written.Deploy, after.Deploy, spec.Job)
 	}
 	require.Len(t, kinds, 4)
+}
+
+func TestEdit_DeploysOnlyWhatItsPlanHasShown(t *testing.T) {
+	t.Parallel()
+	s, c := newSiteWithPendingJob(t, 3)
+	_, err := c.CancelDeploy(t.Context(), pendingJob, 1, "", client.WriteOptions{})
+	require.NoError(t, err)
+	_, err = c.ScaleJobFor(t.Context(), pendingJob, 5, time.Hour, client.WriteOptions{})
+	require.NoError(t, err)
+	b := s.browse()
+	editor := b.open("/ui/jobs/" + pendingJob + "/edit")
+	text := formOf(editor).Get("spec") + "env: {TICK: 1}\r\n"
+	require.Contains(t, text, "instances: 3", "not the temporary number")
+	planned := b.send(editor, url.Values{"spec": {text}})
+	require.Contains(t, planned.text, "env.TICK")
+
+	none := strings.Replace(text, "instances: 3", "instances: 0", 1)
+	refused := b.send(planned, url.Values{"spec": {none}, "do": {"deploy"}})
+	require.Regexp(t, `(?s)differs from the plan that was shown.*<code>instances</code>`, refused.text)
+
+	b.send(planned, url.Values{"do": {"deploy"}})
+	j, err := c.Job(t.Context(), pendingJob)
+	require.NoError(t, err)
+	d, err := c.Deploy(t.Context(), pendingJob, j.LatestDeploy.Number)
+	require.NoError(t, err)
+	require.Equal(t, "1", d.Spec.Env["TICK"])
+	require.Equal(t, 3, *d.Spec.Instances)
+	require.Equal(t, 5, j.Instances, "the temporary scale goes on")
+}
+
+func TestEdit_LocatesMistakes(t *testing.T) {
+	t.Parallel()
+	s, _ := newSiteWithPendingJob(t, 0)
+	const valid = "kind: service\ncommand: x\nresources: {cpus: 1, memory: 1GiB}\n"
+	for addition, want := range map[string]string{
+		"command: y":           "line 4, command</code>",
+		"instances: many":      "line 4, instances</code>",
+		"job: web/devel/other": "line 4, job</code>: must stay " + pendingJob,
+	} {
+		p := s.browse().submit("/ui/jobs/"+pendingJob+"/edit", url.Values{"spec": {valid + addition}})
+		require.Contains(t, p.text, want)
+		require.Equal(t, valid+addition, strings.ReplaceAll(formOf(p).Get("spec"), "\r", ""))
+	}
 }

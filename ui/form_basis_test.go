@@ -2,8 +2,6 @@ package ui_test
 
 import (
 	"net/http"
-	"net/url"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -12,19 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 )
-
-// formOf returns the values that a browser would send for the form on a page.
-func formOf(p page) url.Values {
-	form := url.Values{}
-	for _, pattern := range []string{
-		`<input[^>]* name="(\w+)" value="([^"]*)"`, `(?s)<textarea name="(\w+)"[^>]*>(.*)</textarea>`,
-	} {
-		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(p.text, -1) {
-			form.Set(m[1], m[2])
-		}
-	}
-	return form
-}
 
 func TestForms_UndoNoNewerChange(t *testing.T) {
 	t.Parallel()
@@ -47,7 +32,7 @@ func TestForms_UndoNoNewerChange(t *testing.T) {
 		return j.Spec.Command
 	}
 	b, path := s.browse(), host+"/ui/jobs/"+job
-	send := func(p page) page { return b.read(b.PostForm(p.url, formOf(p))) }
+	send := func(p page) page { return b.send(p, nil) }
 	deploy("./v1")
 	deploy("./v2")
 	rollback, remove := b.open(path+"/do/rollback"), b.open(path+"/do/remove")
@@ -59,7 +44,7 @@ func TestForms_UndoNoNewerChange(t *testing.T) {
 
 	pauseAll = send(pauseAll)
 	require.Contains(t, pauseAll.text, "has changed since the form was opened")
-	require.Contains(t, send(pauseAll).text, "1 job is paused")
+	require.Contains(t, send(pauseAll).text, "Paused 1 job.")
 	_, err = c.ResumeJob(t.Context(), job, client.WriteOptions{})
 	require.NoError(t, err)
 	require.Contains(t, send(remove).text, "has changed since the form was opened")
@@ -70,13 +55,14 @@ func TestForms_UndoNoNewerChange(t *testing.T) {
 	require.Equal(t, http.StatusConflict, send(conflict).status, "only its button accepts the change")
 	require.Equal(t, "./hotfix", command())
 
-	require.Contains(t, send(rollback).text, "The rollback has begun.")
-	require.Contains(t, send(rollback).text, "has changed since", "the second of two people")
+	colleague := b.open(path + "/do/rollback?to=1")
+	require.Contains(t, send(rollback).text, "Started the rollback.")
+	require.Contains(t, send(colleague).text, "has changed since", "the second of two people")
 	require.Equal(t, "./v1", command())
 
 	remove = b.open(path + "/do/remove")
 	_, err = c.PauseJob(t.Context(), job, "", client.WriteOptions{})
 	require.NoError(t, err)
-	require.Contains(t, send(remove).text, "is being removed", "a pause is no conflict")
+	require.Contains(t, send(remove).text, "Started to remove", "a pause is no conflict")
 	require.Regexp(t, `(?s)was removed after.*\./mine`, b.read(b.PostForm(path+"/edit", edit)).text)
 }

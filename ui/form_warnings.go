@@ -36,11 +36,3 @@ func (c *warningCollector) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return resp, nil
 }
-
-// appendTo returns the message of an action, followed by the warnings.
-func (c *warningCollector) appendTo(note string) string {
-	for _, warning := range c.warnings {
-		note += " Warning: " + warning + "."
-	}
-	return note
-}

@@ -28,6 +28,6 @@ func TestActions_ShowTheWarningsOfTheAPI(t *testing.T) {
 
 	b := s.browse()
 	text := b.submit(host+"/ui/jobs/web/devel/shop/do/scale", url.Values{"instances": {"2"}}).text
-	require.Contains(t, text, "web/devel/shop now has 2 instances. Warning: ")
+	require.Regexp(t, "Scaled web/devel/shop from . to 2 instances", text)
 	require.Equal(t, 1, strings.Count(text, "Warning: this overrides autoscaling for "))
 }

@@ -35,10 +35,10 @@ func TestIdentity_ShowsProblemsAndGrantsRoles(t *testing.T) {
 	require.Regexp(t, "(?s)upload the files.*<td>active</td>", b.open("/ui/identity").text)
 
 	form := url.Values{"job": {"web/prod/ci"}, "team": {"web"}, "role": {"deployer"}, "stages": {"prod, devel"}}
-	require.Contains(t, b.read(b.PostForm(host+"/ui/identity/do/grant", form)).text, "repeat this with force")
+	require.Contains(t, b.submit("/ui/identity/do/grant", form).text, "repeat this with force")
 	form.Set("force", "on")
-	require.Contains(t, b.read(b.PostForm(host+"/ui/identity/do/grant", form)).text, "web (devel, prod)")
-	p := b.read(b.PostForm(host+"/ui/identity/do/remove", form))
-	require.Contains(t, p.text, "The role of web/prod/ci is removed.")
+	require.Contains(t, b.submit("/ui/identity/do/grant", form).text, "web (devel, prod)")
+	p := b.submit("/ui/identity/do/remove?job=web/prod/ci&team=web", nil)
+	require.Contains(t, p.text, "Removed the role of web/prod/ci in web.")
 	require.NotContains(t, p.text, "web (devel, prod)")
 }

@@ -116,7 +116,7 @@ func (s *Server) handleIssuerCallback(w http.ResponseWriter, r *http.Request) {
 		err = s.finishSignIn(w, r, response, a)
 	}
 	if err != nil {
-		(&visit{r: r, ui: s}).setNote(w, sentence(problemText(err)))
+		(&visit{r: r, ui: s}).setNote(w, note{Text: sentence(problemText(err))})
 		http.Redirect(w, r, "/ui/sign-in?"+url.Values{"to": {a.To}}.Encode(), http.StatusSeeOther)
 		return
 	}

@@ -127,6 +127,7 @@ type page struct {
 	status int
 	url    string
 	text   string
+	markup string // text without the unescaping
 	next   string // target of a redirect that was not followed
 }
 
@@ -162,7 +163,8 @@ func (b *browser) read(resp *http.Response, err error) page {
 		return b.open(next)
 	}
 	return page{
-		resp.StatusCode, resp.Request.URL.String(), html.UnescapeString(string(text)), resp.Header.Get("Location"),
+		resp.StatusCode, resp.Request.URL.String(), html.UnescapeString(string(text)), string(text),
+		resp.Header.Get("Location"),
 	}
 }
 
@@ -173,17 +175,6 @@ func (b *browser) open(address string) page {
 		address = host + address
 	}
 	return b.read(b.Get(address))
-}
-
-var basisInput = regexp.MustCompile(`name="based_on" value="([^"]*)"`)
-
-// submit opens a form, and posts values with its basis.
-func (b *browser) submit(address string, values url.Values) page {
-	b.Helper()
-	if basis := basisInput.FindStringSubmatch(b.open(address).text); basis != nil {
-		values.Set("based_on", basis[1])
-	}
-	return b.read(b.PostForm(address, values))
 }
 
 var signInLink = regexp.MustCompile(`href="([^"]+)">Sign in with ([^<]+)<`)

@@ -43,7 +43,7 @@ type frame struct {
 	Cluster string
 	V       *visit // the visitor
 	Data    any    // the result of the page's load function
-	Note    string // result of the preceding action
+	Note    *note  // result of the preceding action, or nil
 	Theme   string
 	Help    string // path of its page in the manual
 	Live    bool   // whether the page has live fragments
@@ -131,7 +131,7 @@ func (s *Server) render(w http.ResponseWriter, v *visit, status int, name, title
 	if s.BasePath != "" {
 		text = []byte(s.addBasePath(out.String()))
 	}
-	if f.Note != "" { // not compressed: a note may contain a secret, which the compressed size could leak
+	if f.Note != nil { // not compressed: a note may contain a secret, which the compressed size could leak
 		w.WriteHeader(status)
 		_, _ = w.Write(text) // ignore errors: the browser may have disconnected
 		return

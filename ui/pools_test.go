@@ -22,7 +22,10 @@ func TestPools_AreChangedOnlyByTheirTeam(t *testing.T) {
 			url.Values{"name": {name}, "slots": {"4"}, "stages": {stages}})
 	}
 	require.Contains(t, set("web/db", "prod,devel").text, ">devel, prod<")
-	require.Contains(t, set("web/db", "").text, ">all<")
+	exists := set("web/db", "")
+	require.Contains(t, exists.text, "Pool web/db already exists, so nothing was done")
+	require.Equal(t, "devel, prod", formOf(exists).Get("stages"))
+	require.Contains(t, b.submit("/ui/pools/do/set?pool=web/db", url.Values{"stages": {""}}).text, ">all<")
 	for _, name := range []string{"other/db", "db", "web/db?x"} {
 		require.Equal(t, http.StatusUnprocessableEntity, set(name, "").status, name)
 	}

@@ -24,25 +24,26 @@ func TestSecrets_AreSetAndNotShown(t *testing.T) {
 	require.Contains(t, b.signIn("/ui/secrets").text, `href="/ui/secrets/do/set"`)
 	send := func(path string, form url.Values) page {
 		t.Helper()
-		p := b.read(b.PostForm(host+path, form))
+		p := b.submit(path, form)
 		require.NotContains(t, p.text, "hunter")
 		return p
 	}
 	p := send("/ui/secrets/do/set", url.Values{
-		"secret": {"web/database"}, "field": {"user", "password"}, "value": {"shop", "hunter2\r\n"},
+		"secret": {"web/database"}, "field": {"user"}, "value": {"shop"},
+		"other_field": {"password"}, "other_value": {"hunter2\r\n"},
 	})
 	require.Equal(t, host+"/ui/secrets/web/database", p.url, p.text)
 	require.Contains(t, p.text, "Stored web/database (version 1).")
 	require.Contains(t, p.text, `href="/ui/secrets/web/database/do/set"`)
 
 	const setPath = "/ui/secrets/web/database/do/set"
-	p = send(setPath, url.Values{"=password": {"hunter2"}, "=user": {""}, "field": {""}, "value": {""}})
-	require.Contains(t, p.text, "web/database has these values already, in version 1",
+	p = send(setPath, url.Values{"=password": {"hunter2"}, "=user": {""}, "other_field": {""}, "other_value": {""}})
+	require.Contains(t, p.text, "web/database had these values already, in version 1",
 		"the end of a copied line is no part of the value")
-	p = send(setPath, url.Values{"=password": {"hunter3"}, "field": {""}, "value": {"hunter4"}})
+	p = send(setPath, url.Values{"=password": {"hunter3"}, "other_field": {""}, "other_value": {"hunter4"}})
 	require.Equal(t, http.StatusUnprocessableEntity, p.status)
-	require.Contains(t, p.text, "name the field of each value")
-	p = send(setPath, url.Values{"=password": {"hunter3"}, "field": {"key"}, "value": {"hunter4\r\nhunter5\r\n"}})
+	require.Contains(t, p.text, "Name the field of this value")
+	p = send(setPath, url.Values{"=password": {"hunter3"}, "other_field": {"key"}, "other_value": {"hunter4\r\nhunter5\r\n"}})
 	require.Contains(t, p.text, "Stored web/database (version 2).")
 
 	p = send("/ui/secrets/do/set", url.Values{

@@ -3,7 +3,6 @@ package ui
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -34,8 +33,9 @@ type Options struct {
 	Role func(operation string) access.Role
 	// Changes calls changed for each event until ctx ends. Live pages depend on it.
 	Changes func(ctx context.Context, changed func(Change))
-	// JSON converts a spec from the editor from YAML, within the limits of job files.
-	JSON func(text string) (json.RawMessage, error)
+	// ParseSpec reads the text of the editor for a job, as a job file is read. Mistakes are the Errors of an
+	// *api.Problem.
+	ParseSpec func(job, text string) (*api.Spec, error)
 	// SignOuts stores ended sessions. Without it, signing out only deletes the cookie.
 	SignOuts SignOuts
 	// Issuer signs in visitors without a token. It may be nil.
@@ -52,14 +52,15 @@ type Options struct {
 // Server serves the pages under /ui.
 type Server struct {
 	Options
-	router    *mux.Router
-	links     *strings.Replacer // see addBasePath
-	templates templates
-	sessions  sessions
-	refreshes refreshCache
-	hub       *liveHub
-	manual    *manual.Handler
-	actions   map[string][]*action // by route of the object
+	router      *mux.Router
+	links       *strings.Replacer // see addBasePath
+	templates   templates
+	sessions    sessions
+	refreshes   refreshCache
+	submissions submissionLog
+	hub         *liveHub
+	manual      *manual.Handler
+	actions     map[string][]*action // by route of the object
 }
 
 // New returns a Server.
@@ -78,6 +79,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.sessions = sessions{secret: o.Secret, secure: o.TLS, basePath: o.BasePath, now: o.Now, signOuts: o.SignOuts}
 	s.refreshes.byKey = map[[sha256.Size]byte]*tokenExchange{}
+	s.submissions.byKey = map[string]*loggedSubmission{}
 	s.hub = newLiveHub(s)
 	s.manual = manual.NewHandler(o.OpenAPI)
 	s.templates = newTemplates(s)

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -17,7 +16,6 @@ import (
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/client/inprocess"
-	"github.com/perigee-sched/perigee/internal/cut"
 	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
@@ -160,31 +158,6 @@ func (v *visit) MaySecret(name string) bool {
 	return p.MayGrant(grant)
 }
 
-// setNote stores a message for the next page to show. It may contain a secret, such as a new token.
-func (v *visit) setNote(w http.ResponseWriter, text string) {
-	text = cut.Ellipsis(text, 2000)
-	if value, err := v.ui.sessions.seal(noteCookie, []byte(text)); err == nil { // else the page shows the change
-		http.SetCookie(w, &http.Cookie{
-			Name:     noteCookie,
-			Value:    value,
-			Path:     v.ui.BasePath + "/ui",
-			MaxAge:   60,
-			HttpOnly: true,
-			Secure:   v.ui.TLS,
-			SameSite: http.SameSiteLaxMode,
-		})
-	}
-}
-
-// takeNote returns the message of the preceding action and deletes it.
-func (v *visit) takeNote(w http.ResponseWriter) string {
-	text := v.ui.sessions.unseal(v.r, noteCookie)
-	if text != nil {
-		http.SetCookie(w, &http.Cookie{Name: noteCookie, Path: v.ui.BasePath + "/ui", MaxAge: -1})
-	}
-	return string(text)
-}
-
 // problemText returns the message of an API error.
 func problemText(err error) string {
 	if p, ok := errors.AsType[*api.Problem](err); ok {
@@ -224,17 +197,4 @@ func (v *visit) Address() string {
 func (v *visit) Within(section string) bool {
 	current := strings.Replace(v.r.URL.Path, "/ui/tasks/", "/ui/jobs/", 1)
 	return current == section || section != "/ui" && strings.HasPrefix(current, section+"/")
-}
-
-// Subject returns what the page is about, for its heading.
-func (v *visit) Subject() string {
-	for _, name := range []string{"task", "agent", "webhook", "token", "run", "repository", "group"} {
-		if v.arg(name) != "" {
-			return v.arg(name)
-		}
-	}
-	if v.arg("number") != "" {
-		return v.job() + " deploy " + v.arg("number")
-	}
-	return cmp.Or(v.job(), v.secretName(), selectedPool(v), v.arg("team"))
 }

@@ -81,6 +81,13 @@ func (c *Client) PromoteDeploy(
 	return c.controlDeploy(ctx, job, number, "promote", api.PromoteRequest{Full: full}, o)
 }
 
+// PromoteStep is like PromoteDeploy, but fails unless the deploy is at that step.
+func (c *Client) PromoteStep(
+	ctx context.Context, job string, number, step uint32, o WriteOptions,
+) (*api.WrittenDeploy, error) {
+	return c.controlDeploy(ctx, job, number, "promote", api.PromoteRequest{Step: step}, o)
+}
+
 // CancelDeploy cancels a deploy. Its instances return to the earlier spec.
 func (c *Client) CancelDeploy(
 	ctx context.Context, job string, number uint32, reason string, o WriteOptions,

@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -35,7 +37,7 @@ func (p *process) withUI(api http.Handler) (http.Handler, error) {
 			return err
 		},
 		Changes: p.watchChanges, Issuer: issuer, Cluster: p.Config.Cluster, OpenAPI: httpapi.OpenAPI,
-		JSON: func(text string) (json.RawMessage, error) { return config.JSON("the spec", text) },
+		ParseSpec: parseEditedSpec,
 	})
 	if err != nil {
 		return nil, err
@@ -80,4 +82,22 @@ func (p *process) watchChanges(ctx context.Context, changed func(ui.Change)) {
 		}
 		retry.Sleep(ctx, followRetryDelay)
 	}
+}
+
+// parseEditedSpec reads the text of the web interface's editor, and locates its mistakes by line.
+func parseEditedSpec(job, text string) (*api.Spec, error) {
+	spec, err := config.SpecOf(job, text)
+	invalid, ok := errors.AsType[*config.Error](err)
+	if !ok {
+		return spec, err
+	}
+	problem := &api.Problem{Status: http.StatusUnprocessableEntity, Title: "Invalid job spec"}
+	for _, p := range invalid.Problems {
+		location := p.Path
+		if p.Line > 0 {
+			location = strings.TrimSuffix(fmt.Sprintf("line %d, %s", p.Line, p.Path), ", ")
+		}
+		problem.Errors = append(problem.Errors, api.ProblemField{Location: location, Message: p.Message})
+	}
+	return nil, problem
 }

@@ -295,6 +295,8 @@ func timedActionsOf(r *record.Job) []api.TimedAction {
 			a.Action, a.Revert = api.TimedScale, fmt.Sprintf("scale to %d", t.Instances)
 			if r.Autoscaling != nil {
 				a.Revert = "resume autoscaling"
+			} else {
+				a.Instances = new(int(t.Instances))
 			}
 		case record.TimedAction_TIMED_ACTION_PAUSE:
 			a.Action, a.Revert = api.TimedPause, "resume"

@@ -1,8 +1,9 @@
 // @ts-check
-// Form drafts survive a reload, a restart of the scheduler and the end of the session.
+// Drafts of forms survive a reload, a restart of the scheduler and the end of the session.
 // A draft stays in this tab until the form is accepted or cancelled, or the user signs out.
 
 /** @typedef {{at: number, sent: boolean, values: [string, string][]}} Draft */
+/** @typedef {HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement} Field */
 
 const prefix = 'perigee-draft ';
 const dialogKey = 'perigee-dialog';
@@ -10,29 +11,29 @@ const dialogKey = 'perigee-dialog';
 /** @param {HTMLFormElement} form */
 const keyOf = (form) => prefix + form.action;
 
-/** @param {Element} field */
-const kept = (field) => (field instanceof HTMLInputElement && !['password', 'hidden', 'submit'].includes(field.type) && field.name !== 'confirm')
-  || field instanceof HTMLTextAreaElement || field instanceof HTMLSelectElement || field.hasAttribute('data-kept');
-
-/** @param {Element} field */
-const isBox = (field) => field instanceof HTMLInputElement && field.type === 'checkbox';
-
-/** @typedef {HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement} Field */
-
 /**
+ * Returns the fields that a draft keeps. The hidden ones say what the text is based on, and which request it is.
  * @param {HTMLFormElement} form
- * @returns {Field[]}
  */
-const fieldsOf = (form) => /** @type {Field[]} */ ([...form.elements].filter(kept));
+const fieldsOf = (form) => /** @type {Field[]} */ ([...form.querySelectorAll('input:not([name=confirm]), textarea:not(.secret), select')]);
 
 /** @param {Field} field */
-const valueOf = (field) => (isBox(field) ? String(/** @type {HTMLInputElement} */ (field).checked) : field.value);
+const valueOf = (field) => (field.type === 'checkbox' ? String(/** @type {HTMLInputElement} */ (field).checked) : field.value);
+
+/**
+ * @param {Field} field
+ * @param {string} value
+ */
+function fill(field, value) {
+  if (field.type === 'checkbox') /** @type {HTMLInputElement} */ (field).checked = value === 'true';
+  else field.value = value;
+}
 
 /**
  * @param {HTMLFormElement} form
  * @param {boolean} sent
  */
-function save(form, sent) {
+export function save(form, sent) {
   /** @type {Draft} */
   const draft = { at: Date.now(), sent, values: fieldsOf(form).map((field) => [field.name, valueOf(field)]) };
   try {
@@ -41,49 +42,34 @@ function save(form, sent) {
 }
 
 /** @param {HTMLFormElement} form */
-const isKept = (form) => form.method === 'post' && form.matches('.fields') && !form.querySelector('[type=password], [data-unkept]');
+export const forget = (form) => sessionStorage.removeItem(keyOf(form));
 
 /**
- * Deletes the drafts of forms.
- * @param {ParentNode} root
+ * Restores the draft of a form, and returns the fields that this has changed.
+ * @param {HTMLFormElement} form
  */
-export function forget(root) {
-  for (const form of root.querySelectorAll('form')) sessionStorage.removeItem(keyOf(form));
-}
-
-/**
- * Restores the drafts of forms.
- * @param {ParentNode} root
- */
-export function restore(root) {
-  for (const form of root.querySelectorAll('form')) {
-    const text = isKept(form) ? sessionStorage.getItem(keyOf(form)) : null;
-    if (!text) continue;
-    /** @type {Draft} */
-    const draft = JSON.parse(text);
-    const values = new Map(draft.values);
-    const changed = fieldsOf(form).filter((field) => values.has(field.name) && values.get(field.name) !== valueOf(field));
-    // A hidden field, such as the revision that a text is based on, returns only with that text.
-    if (changed.every((field) => field.type === 'hidden')) continue;
-    form.querySelector('.preview')?.replaceChildren(); // it is that of other values
-    const before = changed.map(valueOf);
-    const fill = (/** @type {Field} */ field, /** @type {string} */ value) => {
-      if (isBox(field)) /** @type {HTMLInputElement} */ (field).checked = value === 'true';
-      else field.value = value;
-    };
-    for (const field of changed) fill(field, values.get(field.name) ?? '');
-    const note = document.createElement('p');
-    note.className = 'note';
-    note.textContent = `This is what you typed at ${new Date(draft.at).toLocaleTimeString()}. `;
-    const discard = Object.assign(document.createElement('button'), { type: 'button', textContent: 'Discard it' });
-    discard.onclick = () => {
-      changed.forEach((field, i) => fill(field, before[i]));
-      sessionStorage.removeItem(keyOf(form));
-      note.remove();
-    };
-    note.append(discard);
-    form.prepend(note);
-  }
+export function restore(form) {
+  const text = sessionStorage.getItem(keyOf(form));
+  if (!text) return [];
+  /** @type {Draft} */
+  const draft = JSON.parse(text);
+  const values = new Map(draft.values);
+  const changed = fieldsOf(form).filter((field) => values.has(field.name) && values.get(field.name) !== valueOf(field));
+  const hasText = changed.some((field) => field.type !== 'hidden');
+  // A form that was sent keeps its idempotency key even without text, since the response may have been lost.
+  if (!hasText && !draft.sent) return [];
+  for (const field of changed) fill(field, values.get(field.name) ?? '');
+  const note = document.createElement('p');
+  note.className = 'note';
+  note.textContent = `This is what you ${hasText ? 'typed' : 'sent'} at ${new Date(draft.at).toLocaleTimeString()}. `;
+  const discard = Object.assign(document.createElement('button'), { type: 'button', textContent: 'Discard it' });
+  discard.onclick = () => {
+    forget(form);
+    location.reload();
+  };
+  note.append(discard);
+  form.before(note);
+  return changed;
 }
 
 /**
@@ -99,29 +85,11 @@ export function remember(address) {
 export function remembered() {
   const [page, address] = JSON.parse(sessionStorage.getItem(dialogKey) ?? '[]');
   if (page === location.pathname) return /** @type {string} */ (address);
-  if (signedIn) remember(null); // the user has navigated elsewhere
+  const isSignedIn = document.querySelector('nav') !== null;
+  if (isSignedIn) remember(null); // the user has navigated elsewhere
   return null;
 }
 
-const signedIn = document.querySelector('nav') !== null;
-
-document.addEventListener('input', (event) => {
-  const form = /** @type {Field} */ (event.target).form;
-  if (form && isKept(form)) save(form, false);
-});
 document.addEventListener('submit', (event) => {
-  const form = /** @type {HTMLFormElement} */ (event.target);
-  if (form.action.endsWith('/sign-out')) sessionStorage.clear();
-  else if (isKept(form) && !form.closest('dialog')) save(form, true);
+  if (/** @type {HTMLFormElement} */ (event.target).action.endsWith('/sign-out')) sessionStorage.clear();
 });
-document.addEventListener('click', (event) => {
-  if (/** @type {Element} */ (event.target).closest('.fields .buttons a')) forget(document); // the Cancel button
-});
-if (signedIn && !document.querySelector('[data-failed]')) {
-  // Forms that were sent and are not shown again were accepted.
-  const shown = new Set([...document.forms].map(keyOf));
-  for (const key of Object.keys(sessionStorage)) {
-    if (key.startsWith(prefix) && !shown.has(key) && JSON.parse(sessionStorage.getItem(key) ?? '{}').sent) sessionStorage.removeItem(key);
-  }
-}
-restore(document);

@@ -1,8 +1,8 @@
 // @ts-check
-// Shared by all pages: relative times, live fragments, dialogs, filters and keyboard shortcuts. Pages work
+// Shared by all pages: relative times, live fragments, filters and keyboard shortcuts. Pages work
 // without it.
 
-import { forget, remember, remembered, restore } from './drafts.js';
+import { dialog } from './forms.js';
 import { whileSeen, within } from './streams.js';
 import { queryOf } from './times.js';
 
@@ -73,7 +73,7 @@ function update(part, html) {
   const chosen = new Set(boxes().filter((box) => box.checked).map((box) => box.value));
   morph(element, next);
   for (const box of boxes()) box.checked = chosen.has(box.value); // rows may have moved
-  showTimes(element);
+  element.dispatchEvent(new Event('perigee-content', { bubbles: true }));
 }
 
 /**
@@ -94,87 +94,12 @@ const follow = ({ signal, heard }) => new Promise((done) => {
   });
 });
 
-const dialog = /** @type {HTMLDialogElement} */ (document.getElementById('dialog'));
-
-/**
- * Loads or submits an action's form in a dialog. If submitting fails, the form keeps its values and shows the error.
- * @param {string} address
- * @param {RequestInit} [options]
- */
-async function ask(address, options) {
-  const answer = await fetch(address, { ...options, headers: { 'X-Fragment': '1' }, redirect: 'follow' }).catch(() => undefined);
-  if (answer?.status === 401) {
-    location.reload(); // to sign in; then the dialog opens again
-    return;
-  }
-  if (answer?.redirected) {
-    forget(dialog);
-    remember(null);
-    location.assign(answer.url);
-    return;
-  }
-  const next = document.createElement('div');
-  next.innerHTML = answer ? await answer.text() : '<p class="problem">The scheduler is not responding: try again.</p>'; // rendered by the server, as above
-  const form = dialog.querySelector('form');
-  if (options && form && !next.querySelector('form')) {
-    dialog.querySelector('.problem')?.remove();
-    const problem = next.querySelector('.problem') ?? next;
-    problem.setAttribute('role', 'alert');
-    form.before(problem);
-    return;
-  }
-  const focused = options && document.activeElement?.getAttribute('name');
-  dialog.replaceChildren(...next.childNodes);
-  showTimes(dialog);
-  if (!options) restore(dialog);
-  if (!dialog.open) dialog.showModal();
-  if (!options) remember(dialog.querySelector('form') && address);
-  const field = focused && dialog.querySelector(`[name="${CSS.escape(focused)}"]`);
-  /** @type {HTMLElement | null} */ (field || dialog.querySelector('input:not([type=hidden]), select, textarea, button, a.button'))?.focus();
-}
-
-dialog?.addEventListener('close', () => {
-  forget(dialog);
-  remember(null);
-});
+document.addEventListener('perigee-content', (event) => showTimes(/** @type {Element} */ (event.target)));
 
 document.addEventListener('click', (event) => {
   const target = /** @type {Element} */ (event.target);
   for (const menu of document.querySelectorAll('.menu[open]')) if (!menu.querySelector('summary')?.contains(target)) menu.removeAttribute('open');
-  const link = /** @type {HTMLAnchorElement | null} */ (target.closest('a[data-dialog], a[data-close]'));
-  if (!link || event.ctrlKey || event.metaKey || event.shiftKey) {
-    if (target === dialog) dialog.close();
-    return;
-  }
-  if (link.hasAttribute('data-dialog')) {
-    event.preventDefault();
-    ask(link.getAttribute('href') ?? ''); // the href property of an SVG link is not a string
-  } else if (dialog.open) {
-    event.preventDefault();
-    dialog.close();
-  }
 });
-
-dialog?.addEventListener('submit', (event) => {
-  const form = /** @type {HTMLFormElement} */ (event.target);
-  if (form.method !== 'post') return;
-  event.preventDefault();
-  const body = new URLSearchParams();
-  new FormData(form).forEach((value, name) => body.append(name, String(value)));
-  const button = /** @type {HTMLButtonElement | null} */ (event.submitter);
-  if (button?.name) body.append(button.name, button.value);
-  ask(form.action, { method: 'POST', body });
-});
-
-// Refresh an action's preview when a selection in its form changes.
-dialog?.addEventListener('change', (event) => {
-  const at = /** @type {HTMLInputElement} */ (event.target);
-  const preview = /** @type {HTMLButtonElement | null} */ (dialog.querySelector('button[name=preview]'));
-  if (preview && (at.localName === 'select' || at.type === 'checkbox')) at.form?.requestSubmit(preview);
-});
-
-// A preview is out of date once its form is edited.
-document.addEventListener('input', (event) => /** @type {HTMLInputElement} */ (event.target).form?.querySelector('.preview')?.replaceChildren());
 
 /** @type {HTMLInputElement | null} */
 let last = null;
@@ -237,5 +162,3 @@ document.querySelector('.top [aria-current]')?.scrollIntoView({ block: 'nearest'
 showTimes(document);
 setInterval(() => { if (!document.hidden) showTimes(document); }, 5000);
 if (document.body.hasAttribute('data-live')) whileSeen(follow);
-const left = remembered();
-if (left) ask(left);

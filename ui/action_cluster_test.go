@@ -1,7 +1,6 @@
 package ui_test
 
 import (
-	"net/url"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,8 +39,7 @@ func TestQuarantine_IsShownAndReleased(t *testing.T) {
 		require.Contains(t, text, "it failed")
 		require.Contains(t, text, `href="/ui/do/release?kind=job&name=web%2fdevel%2fbuild"`)
 	}
-	require.Contains(t, b.open(at+"/ui/do/release?kind=job&name="+job).text, `value="`+job+`"`)
-	p := b.read(b.PostForm(at+"/ui/do/release", url.Values{"kind": {"job"}, "name": {job}}))
-	require.Contains(t, p.text, job+" is released.")
+	p := b.submit(at+"/ui/do/release?kind=job&name="+job, nil)
+	require.Contains(t, p.text, "Released "+job+".")
 	require.NotContains(t, p.text, "it failed")
 }
