@@ -47,6 +47,8 @@ type JobGrant struct {
 	Stages    []string  `json:"stages,omitempty"` // stages in which they have it; absent for all
 	CreatedAt time.Time `json:"created_at"`       // when it was granted
 	CreatedBy string    `json:"created_by"`       // who granted it
+	// Operations that the caller may perform on the grant.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // JobGrantRequest grants a role to a job. It replaces the job's earlier grant in the same team.

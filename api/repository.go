@@ -35,6 +35,8 @@ type Repository struct {
 	Pools []RepositoryPool `json:"pools,omitempty"`
 	// The first YAML files and links that were ignored, each with the reason; only for a single repository.
 	Ignored []string `json:"ignored,omitempty"`
+	// Operations that the caller may perform on the repository; only when a single one is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // Trouble returns the reason why the repository needs attention, in one line, or "" if there is none.

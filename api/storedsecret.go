@@ -15,6 +15,8 @@ type StoredSecret struct {
 	Repositories []string `json:"repositories,omitempty"`
 	// Why this scheduler cannot read values of the secret; absent when it can.
 	Problem string `json:"problem,omitempty"`
+	// Operations that the caller may perform on the secret; only when a single one is read.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // SecretVersion is one version of a stored secret.

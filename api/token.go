@@ -18,6 +18,8 @@ type Token struct {
 	// When the token was last used with a leading scheduler, to the minute.
 	LastUsedAt   *time.Time `json:"last_used_at,omitempty"`
 	LastUsedFrom string     `json:"last_used_from,omitempty"` // address that the token was last used from
+	// Operations that the caller may perform on the token now; only in lists.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // The states of tokens.

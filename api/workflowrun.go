@@ -216,6 +216,8 @@ type Pool struct {
 	Stages *[]string `json:"stages,omitempty"`
 	// The 100 oldest runs that hold a slot, of the jobs that the caller may see; absent if there are none.
 	Holders *[]PoolHolder `json:"holders,omitempty"`
+	// Operations that the caller may perform on the pool.
+	Actions Actions `json:"actions,omitempty"`
 }
 
 // PoolHolder is a run that holds a slot of a pool.

@@ -70,3 +70,14 @@ func (s *Server) addActions(route string, actions ...*action) {
 		s.router.Handle(path, formHandler{s, a}).Methods(http.MethodGet, http.MethodPost)
 	}
 }
+
+// Actions returns the path template of each action's form, with the reason why it needs no basis, or "" if it has one.
+func (s *Server) Actions() map[string]string {
+	all := map[string]string{}
+	for route, actions := range s.actions {
+		for _, a := range actions {
+			all[route+"/do/"+a.name] = a.needsNoBasis
+		}
+	}
+	return all
+}

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -19,20 +20,20 @@ const maxBulkJobs = 1000
 // bulkJobActions returns the actions that apply to the jobs in the query.
 func bulkJobActions() []*action {
 	return []*action{
-		{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: jobsBasis,
+		{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: jobsBasis("pause-job"),
 			explain: "Stops all instances of these services, and starts nothing of these jobs until they are resumed.",
 			fields:  staticFields(reasonField()),
 			do: forEachJob("Paused", func(v *visit, job, reason string, o client.WriteOptions) error {
 				_, err := v.PauseJob(v.ctx(), job, reason, o)
 				return err
 			})},
-		{name: "resume", operation: "resume-job", label: "Resume", basis: jobsBasis,
+		{name: "resume", operation: "resume-job", label: "Resume", basis: jobsBasis("resume-job"),
 			explain: "Starts these jobs again.",
 			do: forEachJob("Resumed", func(v *visit, job, _ string, o client.WriteOptions) error {
 				_, err := v.ResumeJob(v.ctx(), job, o)
 				return err
 			})},
-		{name: "bounce", operation: "bounce-job", label: "Restart all", basis: jobsBasis,
+		{name: "bounce", operation: "bounce-job", label: "Restart all", basis: jobsBasis("bounce-job"),
 			explain: "Replaces every instance of these services. Each keeps running until its replacement is ready.",
 			fields:  staticFields(reasonField()),
 			do: forEachJob("Started to restart", func(v *visit, job, reason string, o client.WriteOptions) error {
@@ -42,8 +43,12 @@ func bulkJobActions() []*action {
 	}
 }
 
-// jobsBasis is the basis of an action on the selected jobs. It has one fact for each.
-func jobsBasis(v *visit, _ url.Values) (subject, error) {
+// jobsBasis returns the basis of an operation on the selected jobs. It has one fact for each.
+func jobsBasis(operation string) func(*visit, url.Values) (subject, error) {
+	return func(v *visit, _ url.Values) (subject, error) { return v.describeSelectedJobs(operation) }
+}
+
+func (v *visit) describeSelectedJobs(operation string) (subject, error) {
 	jobs := v.selection("job")
 	switch n := len(jobs); {
 	case n == 0:
@@ -54,12 +59,12 @@ func jobsBasis(v *visit, _ url.Values) (subject, error) {
 		return subject{}, &api.Problem{Status: http.StatusBadRequest, Title: "Too many jobs",
 			Detail: fmt.Sprintf("%d jobs are chosen: choose at most %d at once.", n, maxBulkJobs)}
 	}
-	s := subject{Name: english.Count(len(jobs), "job"), jobs: jobs}
+	s := subject{Name: english.Count(len(jobs), "job")}
 	var revisions []uint64
 	for _, job := range jobs {
 		j, err := v.Job(v.ctx(), job)
-		if isNotFound(err) { // the action reports it, and changes the others
-			s.Facts = append(s.Facts, fact{job, "does not exist"})
+		if isNotFound(err) {
+			s.Facts = append(s.Facts, fact{job, "left out: it does not exist"})
 			continue
 		}
 		if err != nil {
@@ -68,6 +73,11 @@ func jobsBasis(v *visit, _ url.Values) (subject, error) {
 		state := fmt.Sprint("deploy ", j.Deploy)
 		if j.Paused {
 			state += ", paused " + pauseFact(j).Value
+		}
+		if j.Actions.Has(operation) {
+			s.jobs = append(s.jobs, job)
+		} else {
+			state += " (left out: this is not possible for it now)"
 		}
 		s.Facts = append(s.Facts, fact{job, state})
 		revisions = append(revisions, j.IntentRevision)
@@ -82,6 +92,9 @@ type jobChange func(v *visit, job, reason string, o client.WriteOptions) error
 func forEachJob(verb string, change jobChange) func(*visit, submission) (result, error) {
 	return func(v *visit, in submission) (result, error) {
 		jobs := in.subject.jobs
+		if len(jobs) == 0 {
+			return result{}, errors.New("this is not possible for any of these jobs now")
+		}
 		var failed []string
 		for _, job := range jobs {
 			if err := change(v, job, in.Get("reason"), in.optionsFor(job)); err != nil {

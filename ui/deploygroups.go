@@ -13,9 +13,8 @@ func deployGroupPath(id string) string { return pathOf("ui/deploy-groups", id) }
 // deployGroupPage shows a deploy group and its members.
 type deployGroupPage struct {
 	*api.DeployGroup
-	Path      string
-	MayCancel bool
-	Problem   *problem // of the first member whose deploy has failed, or nil
+	Path    string
+	Problem *problem // of the first member whose deploy has failed, or nil
 	*causes
 	missing map[string]bool // jobs that the group has not created yet, or never will
 }
@@ -89,10 +88,7 @@ func (s *Server) addDeployGroupPages() {
 		if err != nil {
 			return "", nil, err
 		}
-		p := &deployGroupPage{DeployGroup: g, Path: deployGroupPath(g.ID), MayCancel: g.State == api.DeployInProgress}
-		for _, m := range g.Members {
-			p.MayCancel = p.MayCancel && v.May("cancel-deploy-group", m.Job)
-		}
+		p := &deployGroupPage{DeployGroup: g, Path: deployGroupPath(g.ID)}
 		p.findMissingJobs(v)
 		p.explainFailure(v)
 		return "Deploy group " + g.ID, p, nil

@@ -25,8 +25,6 @@ type deployPage struct {
 	Output     []streamTail
 	*causes
 	Problem *problem // nil unless the deploy has failed
-	// MayRollBack is set if the deploy has failed, and the job's rollback would undo it or continue its rollback.
-	MayRollBack bool
 }
 
 // maxFailedTasks limits the failed tasks on a deploy's page.
@@ -100,10 +98,6 @@ func (s *Server) addDeployPages() {
 		}
 		p.loadFailedTasks(v)
 		p.explainFailure()
-		if d.State == api.DeployFailed {
-			j, err := v.Job(v.ctx(), v.job()) // the job of an archived deploy may be gone
-			p.MayRollBack = err == nil && j.RollbackTo != 0 && j.LatestDeploy != nil && j.LatestDeploy.Number == n
-		}
 		return fmt.Sprintf("Deploy %d of %s", n, v.job()), p, nil
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,24 +44,30 @@ func TestDeployPage_LeadsToTheFailedTaskAfterARollback(t *testing.T) {
 	}
 }
 
-func TestDeployPage_OffersToRollBackAFailedDeploy(t *testing.T) {
+func TestDeployPage_OffersWhatTheSchedulerAllows(t *testing.T) {
 	t.Parallel()
-	const job, button = "web/prod/shop", `href="/ui/jobs/web/prod/shop/do/rollback" data-dialog>Roll back<`
-	deploy := api.Deploy{Job: job, Number: 2, State: api.DeployFailed, EndedAt: new(time.Now())}
-	page := func(path string, j api.Job) string {
+	const job, rollBack = "web/prod/shop", `href="/ui/jobs/web/prod/shop/do/rollback" data-dialog>Roll back<`
+	page := func(path string, d api.Deploy, j api.Job) string {
+		d.Job, d.Number = job, 2
 		responses := map[string]any{
-			"/v1/whoami": api.Caller{Everything: true}, "/v1/jobs/" + job: j, "/v1/jobs/" + job + "/deploys/2": deploy,
+			"/v1/whoami": api.Caller{Everything: true}, "/v1/jobs/" + job: j, "/v1/jobs/" + job + "/deploys/2": d,
 		}
 		w := httptest.NewRecorder()
 		pagesOver(t, responses).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/ui/jobs/"+job+path, nil))
 		require.Equal(t, http.StatusOK, w.Code)
 		return w.Body.String()
 	}
-	require.Contains(t, page("/deploys/2", api.Job{RollbackTo: 1, LatestDeploy: &deploy}), button)
-	require.NotContains(t, page("/deploys/2", api.Job{RollbackTo: 1, LatestDeploy: &api.Deploy{Number: 3}}), button)
-	isBack := api.Job{LatestDeploy: &deploy, RolledBack: &api.RolledBack{Message: "it is already on deploy 1"}}
-	require.NotContains(t, page("/deploys/2", isBack), button)
-	require.Contains(t, page("/do/rollback", isBack), "is already on deploy 1")
+	failed := api.Deploy{State: api.DeployFailed, EndedAt: new(time.Now())}
+	require.NotContains(t, page("/deploys/2", failed, api.Job{}), "/do/")
+	failed.Actions = api.Actions{"roll-back"}
+	require.Contains(t, page("/deploys/2", failed, api.Job{}), rollBack)
+
+	rolling := page("/deploys/2", api.Deploy{State: api.DeployInProgress, Actions: api.Actions{"pause-deploy"}}, api.Job{})
+	require.Contains(t, rolling, "/do/pause")
+	require.Equal(t, 1, strings.Count(rolling, "/do/"))
+
+	isBack := api.Job{RolledBack: &api.RolledBack{Message: "it is already on deploy 1"}}
+	require.Contains(t, page("/do/rollback", failed, isBack), "is already on deploy 1")
 }
 
 // pagesOver returns the interface of an API that has a fixed response for each path.

@@ -41,7 +41,7 @@ func staticFields(fields ...field) func(*visit) ([]field, error) {
 // reasonField returns a field that several actions use.
 func reasonField() field {
 	return field{Name: "reason", Locations: []string{"reason", "message"}, Label: "Reason", IsRemark: true,
-		Help: "For your team: it is shown with the change and in the audit log."}
+		Help: "For your team: it is recorded with the change."}
 }
 
 func durationField(name, label, help string) field {

@@ -25,10 +25,8 @@ import (
 // templateFuncs returns the functions that all templates can use.
 func (s *Server) templateFuncs() template.FuncMap {
 	return template.FuncMap{
-		"live": func(f *frame, name string) (template.HTML, error) { return f.live(name) },
-		"button": func(f *frame, name, route, path string) (template.HTML, error) {
-			return f.button(name, route, path)
-		},
+		"live":     func(f *frame, name string) (template.HTML, error) { return f.live(name) },
+		"button":   s.button,
 		"path":     pathOf,
 		"asset":    asset,
 		"time":     timeElement,

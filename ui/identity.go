@@ -17,7 +17,7 @@ func (s *Server) addIdentityPages() {
 	s.addPage(identityRoute, "identity", func(v *visit) (_ string, _ any, err error) {
 		var p identityPage
 		p.Issuer, err = v.Client.Issuer(v.ctx())
-		if err == nil && v.May("list-job-grants", "") {
+		if err == nil && v.Who.Actions.Has("list-job-grants") {
 			p.Grants, err = v.JobGrants(v.ctx(), "")
 		}
 		return "Workload identity", p, err

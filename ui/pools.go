@@ -13,8 +13,5 @@ func (s *Server) addPoolPages() {
 	})
 }
 
-// MayPool reports whether the visitor may set and remove a pool. The API has the same rule as for a team's secret.
-func (v *visit) MayPool(name string) bool { return v.MaySecret(name) }
-
 // unlistedHolders returns how many holders of a pool the API has left out.
 func unlistedHolders(p api.Pool) int { return p.Used - len(*cmp.Or(p.Holders, new([]api.PoolHolder))) }

@@ -6,11 +6,6 @@ import (
 
 const repositoryRoute = "/ui/repositories/{repository}"
 
-type repositoryPage struct {
-	*api.Repository
-	MayCheck bool
-}
-
 // jobSource has the repositories that deploy a job, each with only that job.
 type jobSource struct {
 	Repositories []api.Repository
@@ -35,9 +30,6 @@ func (s *Server) addRepositoryPages() {
 		if err != nil {
 			return "", nil, err
 		}
-		p := v.principal()
-		return r.Name, repositoryPage{
-			r, v.Who.Everything || p.MayAny(s.Role("check-repository"), r.Teams, r.Stages),
-		}, nil
+		return r.Name, r, nil
 	})
 }

@@ -19,6 +19,7 @@ type runList struct {
 	State     string
 	Group     *api.RunGroup  // the selected group, or nil
 	Groups    list[groupRow] // newest first; set if no group is selected
+	Allowed   api.Actions    // of the job; set if no group is selected
 	causes
 }
 
@@ -57,6 +58,9 @@ func (v *visit) loadRunList() (_ string, _ any, err error) {
 		return "", nil, err
 	}
 	if group == "" {
+		if j, err := optional(v, v.Job, v.job()); err == nil { // the runs are useful without a button
+			l.Allowed = j.Actions
+		}
 		l.Groups, err = v.latestGroups(l.list)
 		return "Runs of " + v.job(), l, err
 	}

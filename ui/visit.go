@@ -119,8 +119,8 @@ func (v *visit) job() string {
 	return v.arg("team") + "/" + v.arg("stage") + "/" + v.arg("name")
 }
 
-// May reports whether the visitor may perform an operation of the API on a job. If job is "", it reports
-// whether the visitor may do so in any team.
+// May reports whether the visitor has the role for an operation of the API on a job, or, if job is "", in any team. It
+// guards forms, and the choice of rows for them. Whether an object allows an action is in its api.Actions.
 func (v *visit) May(operation, job string) bool {
 	if v.Who == nil {
 		return false
@@ -142,20 +142,6 @@ func (v *visit) principal() (p access.Principal) {
 		}
 	}
 	return p
-}
-
-// MaySecret reports whether the visitor may set and remove a secret, which takes the role for all jobs that can use it.
-func (v *visit) MaySecret(name string) bool {
-	if v.Who.Everything {
-		return true
-	}
-	parts := strings.Split(name, "/")
-	grant := access.Grant{Role: v.ui.Role("set-secret"), Team: parts[0]}
-	if len(parts) == 3 {
-		grant.Stages = parts[1:2]
-	}
-	p := v.principal()
-	return p.MayGrant(grant)
 }
 
 // problemText returns the message of an API error.

@@ -215,3 +215,11 @@ func (v *visit) findRun(job, id string) *api.Run {
 	}
 	return r
 }
+
+// MayRunAll reports whether the run can be repeated from its first tasks.
+func (p *workflowRunPage) MayRunAll() bool {
+	return slices.ContainsFunc(p.Tasks, func(t api.TaskProgress) bool {
+		isFirst := len(t.Needs) == 0 && len(t.Undoes) == 0
+		return isFirst && t.Actions.Has("rerun")
+	})
+}

@@ -86,7 +86,7 @@ func TestBelowAPath(t *testing.T) {
 	b.Click("Scale")
 	b.Fill("instances", "2")
 	b.Do("scale", chromedp.Click("dialog button"))
-	b.AwaitText("now has 2 instances")
+	b.AwaitText("to 2 instances")
 	b.AwaitText("2/2 ready") // as it happens
 	b.Click("Logs")
 	b.AwaitText("I speak")

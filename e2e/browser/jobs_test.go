@@ -39,7 +39,7 @@ func TestUI_ShowsADeployAsItGoes(t *testing.T) {
 	b.Click("Scale")
 	b.Fill("instances", "2")
 	b.Do("scale", chromedp.Click("dialog button"))
-	b.AwaitText("now has 2 instances")
+	b.AwaitText("to 2 instances")
 	b.AwaitText("2/2 ready")
 }
 
@@ -130,7 +130,7 @@ parameters:
 	require.Equal(t, "100", second)
 	b.Fill("parameter.to", "")
 	b.Do("run", chromedp.Click("dialog button"))
-	b.AwaitText("The run has started.")
+	b.AwaitText("Started the run.")
 	b.AwaitText("ROUND\tsecond")
 	b.AwaitText("succeeded")
 	b.Click("Last lines")
@@ -215,7 +215,7 @@ func TestUI_ActsOnSeveralJobs(t *testing.T) {
 	b.AwaitText("2 jobs")
 	b.Fill("reason", "the store room is full")
 	b.Do("pause", chromedp.Click("main form button"))
-	b.AwaitText("2 jobs are paused.")
+	b.AwaitText("Paused 2 jobs.")
 	for name, paused := range map[string]bool{"one": true, "two": true, "three": false} {
 		require.Equal(t, paused, w.GetJob(w.JobName(name)).Paused, name)
 	}
@@ -279,7 +279,6 @@ func TestUI_OffersWhatTheVisitorMayDo(t *testing.T) {
 	b.AwaitText("leader")
 	require.NotContains(t, b.Text(), "Hand over leadership")
 	b.Open("/ui/schedulers/do/step-down")
-	b.Do("step down", chromedp.Submit("main form"))
 	b.AwaitText("operator")
 }
 

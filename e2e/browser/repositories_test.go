@@ -58,7 +58,7 @@ tasks:
 	b.AwaitText("shop/db\tmodified")
 	b.Click("Check now")
 	b.Do("check", chromedp.Click("dialog button"))
-	b.AwaitText("Checked shop: failing.")
+	b.AwaitText("Checked shop.")
 	b.AwaitText("report.yaml:5:")
 	b.Open("/ui/jobs/" + job)
 	b.AwaitText("from shop, report.yaml")

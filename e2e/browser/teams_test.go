@@ -26,7 +26,7 @@ func TestUI_QuotasAndHeldWork(t *testing.T) {
 	b.AwaitText(`"much" is not an amount of cpus`)
 	b.Fill("other", "cpus=1,memory=1GiB")
 	b.Do("set", chromedp.Click("dialog button"))
-	b.AwaitText("The quota of team " + w.Team + " is set.")
+	b.AwaitText("Set the quota of team " + w.Team + ".")
 	b.AwaitText("0.5 of 1")
 	b.AwaitText("64 MiB of 1 GiB")
 	require.Contains(t, w.CLI("scale", job, "3").Stderr, "quota")
@@ -43,6 +43,6 @@ func TestUI_QuotasAndHeldWork(t *testing.T) {
 				"resources: {cpus: 0.1, memory: 16MiB}\n")).Stderr, "database migration")
 	b.Click("End")
 	b.Do("end it", chromedp.Click("dialog button"))
-	b.AwaitText("New deploys are possible again.")
+	b.AwaitText("Ended the hold on new deploys.")
 	b.AwaitText("All is well")
 }

@@ -44,17 +44,17 @@ volumes: [{name: data, path: data, size: 1GiB}]
 	require.NotContains(t, b.Text(), "Remove", "the volume is in use")
 	submit := func(action, confirmation, outcome string) {
 		b.Open("/ui/volumes/do/" + action + "?volume=" + old.ID)
-		b.Fill("job", confirmation)
+		b.Fill("confirm", confirmation)
 		b.Do(action, chromedp.Click("main form button"))
 		b.AwaitText(outcome)
 	}
-	submit("remove", "yes", "must be "+job)
+	submit("remove", "yes", "Type "+job+" exactly")
 	submit("abandon", job, "abandoned by")
 	require.NotContains(t, w.AwaitOnePerHost(job, 1), old.Host)
 
 	w.Must("agent", "activate", old.Host)
 	require.NotContains(t, w.Must("agent", "idle", "-o", "json"), `"host": "`+old.Host+`"`)
-	submit("remove", job, "is being removed")
+	submit("remove", job, "Started to remove")
 	w.Await(job, "the machine is idle", func() bool {
 		return strings.Contains(w.Must("agent", "idle", "-o", "json"), `"host": "`+old.Host+`"`)
 	})

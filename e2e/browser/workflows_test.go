@@ -55,6 +55,8 @@ tasks:
 
 	w.Must("deploy", definition("true"))
 	b.Do("run again", chromedp.Click("dialog button.primary"))
+	b.AwaitText("has changed since the form was opened")
+	b.Do("confirm the new definition", chromedp.Click("dialog button.primary"))
 	b.AwaitText("repeats " + first.ID)
 	b.AwaitText("from an earlier run")
 	w.Await(job, "it succeeds", func() bool { return latestRun(w, job).State == "succeeded" })
@@ -108,8 +110,8 @@ tasks:
 	b.Fill("limit", "3")
 	b.Click("Show what would run")
 	b.AwaitText("3 runs: 2026-03-07 00:00 EST, 2026-03-08 00:00 EST, 2026-03-09 00:00 EDT.") // one of them has 23 hours
-	b.Do("backfill", chromedp.Click("dialog button.primary"))
-	b.AwaitText("3 runs have been added.")
+	b.Do("backfill", chromedp.Click("dialog [data-acts]"))
+	b.AwaitText("Added 3 runs.")
 	b.AwaitText("3 of 3 finished")
 
 	b.Open("/ui/jobs/" + job)
@@ -126,7 +128,7 @@ tasks:
 	b.Click("Show what would run")
 	b.AwaitText("Runs again in 3 runs: mail. Keeps the results of count.")
 	b.Do("run again", chromedp.Click("main button.primary"))
-	b.AwaitText("3 runs have started.")
+	b.AwaitText("Started 3 runs.")
 	require.Eventually(t, func() bool { return b.Count(`.matrix .whole td a.good[title*="of 2 runs"]`) == 3 },
 		e2e.Timeout, 100*time.Millisecond, "the page does not show that they succeed")
 	require.Equal(t, 3, b.Count(".matrix .whole td"), "one column for each date")
@@ -204,7 +206,6 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 	b.AwaitText("no exchange rate for 2026-01-05")
 	b.Open(run + "/tasks/publish")
 	b.AwaitText("transform failed")
-	require.NotContains(t, b.Text(), "Run again from here")
 	b.Click("Retry failures")
 	b.AwaitText("drop ran afterwards and may have deleted them")
 	b.Do("choose", chromedp.SetValue(`dialog select[name="after_cleanup"]`, "keep them"),
@@ -220,7 +221,7 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 	b.Fill("values", "rows=42")
 	b.Do("choose", chromedp.SetValue(`dialog select[name="after_cleanup"]`, "keep them"))
 	b.Do("mark", chromedp.Click("dialog button.primary"))
-	b.AwaitText("transform counts as succeeded.")
+	b.AwaitText("Marked transform as succeeded.")
 	b.AwaitText("marked as succeeded by")
 }
 

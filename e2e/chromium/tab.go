@@ -158,9 +158,20 @@ func Value[T any](b *Tab, js string) T {
 	return v
 }
 
-// AwaitTrue waits until an expression is true.
+// AwaitTrue waits until an expression is true, on this page or on one that the tab navigates to.
 func (b *Tab) AwaitTrue(js string) {
 	b.Helper()
-	require.Eventually(b, func() bool { return Value[bool](b, "!!("+js+")") }, e2e.Timeout, 50*time.Millisecond,
-		"%s; the page says:\n%s", js, b.describe())
+	var err error
+	for deadline := time.Now().Add(e2e.Timeout); time.Now().Before(deadline); <-time.After(pollInterval) {
+		var isTrue bool
+		if isTrue, err = chromedp.Run(b.Ctx, chromedp.Evaluate[bool]("!!("+js+")")); isTrue {
+			return
+		}
+	}
+	require.Fail(b, "it does not become true", "%s (%v); the page says:\n%s", js, err, b.describe())
 }
+
+const pollInterval = 20 * time.Millisecond
+
+// In returns the same tab for a subtest.
+func (b *Tab) In(t *testing.T) *Tab { return &Tab{T: t, Ctx: b.Ctx, url: b.url} }

@@ -98,6 +98,7 @@ func changeWithGit(ctx context.Context, w *outcomeWorld, _ string, spec []byte) 
 
 var (
 	editorBasis = regexp.MustCompile(`name="based_on" value="([^"]*)"`)
+	editorPlan  = regexp.MustCompile(`name="planned" value="([^"]*)"`)
 	pageState   = regexp.MustCompile(`<p class="summary"[^>]*><span class="state \w+">([^<]*)`)
 )
 
@@ -108,7 +109,12 @@ func changeWithEditor(_ context.Context, w *outcomeWorld, job string, spec []byt
 	if err != nil {
 		return result, err
 	}
-	form := url.Values{"spec": {string(spec)}, "do": {"deploy"}, "based_on": {firstGroup(editorBasis, page)}}
+	form := url.Values{"spec": {string(spec)}, "based_on": {firstGroup(editorBasis, page)}}
+	if page, _, err = readPage(http.PostForm(editor, form)); err != nil {
+		return result, err
+	}
+	form.Set("planned", firstGroup(editorPlan, page))
+	form.Set("do", "deploy")
 	_, next, err := readPage(http.PostForm(editor, form))
 	if err != nil {
 		return result, err

@@ -151,7 +151,7 @@ func TestLaggingStandby_ShowsTheResultOfAnAction(t *testing.T) {
 		}
 		require.Contains(t, read(browser.Get(standbys[0].Base()+page)), page+"/do/resume")
 		resume := leader.Base() + page + "/do/resume"
-		basis := regexp.MustCompile(`name="based_on" value="(\d+)"`).FindStringSubmatch(read(browser.Get(resume)))
+		basis := regexp.MustCompile(`name="based_on" value="([^"]+)"`).FindStringSubmatch(read(browser.Get(resume)))
 		require.NotNil(t, basis)
 		result := read(browser.PostForm(resume, url.Values{"based_on": {basis[1]}}))
 		require.Contains(t, result, page+"/do/pause")

@@ -160,3 +160,8 @@ func (f actionFinder) quarantineOf(r *record.Job) *record.Quarantine {
 	}
 	return f.v.Quarantine(api.QuarantineJob, cmp.Or(r.Workflow, r.Key))
 }
+
+// ofTeamObject returns those of the operations that the caller may perform on a pool or secret with this path.
+func (f actionFinder) ofTeamObject(path SecretPath, all states) api.Actions {
+	return f.permitted(all, func(p permission) bool { return f.caller.requireGrant(path.grant(p.role)) == nil })
+}

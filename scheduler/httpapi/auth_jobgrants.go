@@ -30,8 +30,12 @@ func (s identityHandlers) listGrants(
 		for _, g := range ofTeam.Grants {
 			isVisible := c.MayJob(access.Viewer, g.Job) || c.mayAdminister(g.Team, g.Stages)
 			if isVisible && (in.Job == "" || in.Job == g.Job) {
-				items = append(items, api.JobGrant{Job: g.Job, Role: g.Role, Team: g.Team, Stages: g.Stages,
-					CreatedAt: millis(g.CreatedAt), CreatedBy: g.CreatedBy})
+				out := api.JobGrant{Job: g.Job, Role: g.Role, Team: g.Team, Stages: g.Stages,
+					CreatedAt: millis(g.CreatedAt), CreatedBy: g.CreatedBy}
+				if c.checkGrantRemoval(v, core.RemoveJobGrant{Job: g.Job, Team: g.Team}) == nil {
+					out.Actions = api.Actions{"remove-job-grant"}
+				}
+				items = append(items, out)
 			}
 		}
 	}
@@ -78,9 +82,7 @@ type removeGrantInput struct {
 // removeGrant removes a grant for either side: an operator of the job, or an admin of the team that it has a role in.
 func (s identityHandlers) removeGrant(ctx context.Context, in *removeGrantInput) (*opResponse[api.Changed], error) {
 	c, op := callerOf(ctx), core.RemoveJobGrant{Job: in.key(), Team: cmp.Or(in.In, in.Team)}
-	isAdmin := c.mayAdminister(op.Team, nil) || slices.ContainsFunc(s.Scheduler.View().JobGrants(op.Job),
-		func(g *record.JobGrant) bool { return g.Team == op.Team && c.mayAdminister(g.Team, g.Stages) })
-	if p := c.requireRole(access.Operator, op.Job); p != nil && !isAdmin {
+	if p := c.checkGrantRemoval(s.Scheduler.View(), op); p != nil {
 		return nil, p
 	}
 	return s.executeChange(ctx, op)
@@ -125,4 +127,13 @@ func (s *handlerDeps) identityWarnings(v *engine.View, spec *api.Spec) (warnings
 		}
 	}
 	return warnings
+}
+
+// checkGrantRemoval requires an operator of the job, or an admin of the team in which it has the role.
+func (c *caller) checkGrantRemoval(v *engine.View, op core.RemoveJobGrant) *problem {
+	administers := func(g *record.JobGrant) bool { return g.Team == op.Team && c.mayAdminister(g.Team, g.Stages) }
+	if c.mayAdminister(op.Team, nil) || slices.ContainsFunc(v.JobGrants(op.Job), administers) {
+		return nil
+	}
+	return c.requireRole(access.Operator, op.Job)
 }

@@ -57,6 +57,9 @@ func (s tokenHandlers) listTokens(
 		v.Tokens(from, func(t *record.Token) bool { return yield(t.Id, t) })
 	}, func(t *record.Token) (api.Token, bool) {
 		out := tokenOf(t, now)
+		if out.State == api.TokenActive {
+			out.Actions = api.Actions{"revoke-token"}
+		}
 		return out, (in.Team == "" || in.Team == t.Team) && (in.State == "" || in.State == out.State) &&
 			c.mayAdminister(t.Team, t.Stages)
 	})

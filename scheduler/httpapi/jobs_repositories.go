@@ -72,7 +72,14 @@ func (s repositoryHandlers) get(
 	if err != nil {
 		return nil, err
 	}
+	if callerOf(ctx).mayCheck(r) {
+		r.Actions = api.Actions{"check-repository"}
+	}
 	return reply(r), nil
+}
+
+func (c *caller) mayCheck(r api.Repository) bool {
+	return c.unrestricted || c.MayAny(access.Deployer, r.Teams, r.Stages)
 }
 
 func (s repositoryHandlers) find(c *caller, v *engine.View, path RepositoryPath) (api.Repository, error) {
@@ -90,7 +97,7 @@ func (s repositoryHandlers) check(ctx context.Context, in *RepositoryPath) (*opR
 	if err != nil {
 		return nil, err
 	}
-	if !c.unrestricted && !c.MayAny(access.Deployer, r.Teams, r.Stages) {
+	if !c.mayCheck(r) {
 		return nil, c.forbidden("this requires the role of deployer in a team and stage of the repository")
 	}
 	if err := s.Repositories.Check(ctx, in.Repository); err != nil {

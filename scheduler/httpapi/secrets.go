@@ -227,7 +227,10 @@ func (s secretHandlers) getSecret(
 	if len(rec.GetVersions()) == 0 || !c.seesSecret(rec.Name) {
 		return nil, in.notFound()
 	}
-	return reply(s.apiSecret(c, v, rec)), nil
+	out := s.apiSecret(c, v, rec)
+	out.Actions = s.newActionFinder(ctx, v).ofTeamObject(in.SecretPath,
+		states{"set-secret": true, "remove-secret": true})
+	return reply(out), nil
 }
 
 type listSecretsInput struct {

@@ -54,6 +54,7 @@ func (s poolHandlers) listPools(
 	ctx context.Context, v *engine.View, _ *ReadParams,
 ) (*opResponse[api.Page[api.Pool]], error) {
 	c, all, holders := callerOf(ctx), []api.Pool{}, s.poolHolders(v)
+	actions, inUse := s.newActionFinder(ctx, v), s.poolsInUse(v)
 	v.Pools(func(r *record.Pool) bool {
 		if c.seesPool(r) {
 			pool := api.Pool{
@@ -65,6 +66,9 @@ func (s poolHandlers) listPools(
 			if visible := c.visibleHolders(holders[r.Name], maxPoolHolders); visible != nil {
 				pool.Holders = &visible
 			}
+			team, name, _ := strings.Cut(r.Name, "/")
+			pool.Actions = actions.ofTeamObject(SecretPath{Team: team, Name: name},
+				states{"set-pool": true, "remove-pool": !inUse[r.Name]})
 			all = append(all, pool)
 		}
 		return true
@@ -85,6 +89,30 @@ func (s poolHandlers) setPool(ctx context.Context, in *PoolPath, b *api.PoolRequ
 
 func (s poolHandlers) removePool(ctx context.Context, in *PoolPath) (*opResponse[api.Changed], error) {
 	return s.executeChange(ctx, core.RemovePool{Name: in.name()})
+}
+
+// poolsInUse returns the names of the pools that a workflow's spec has.
+func (s *handlerDeps) poolsInUse(v *engine.View) map[string]bool {
+	inUse, teams := map[string]bool{}, map[string]bool{}
+	v.Pools(func(r *record.Pool) bool {
+		team, _, _ := strings.Cut(r.Name, "/")
+		teams[team+"/"] = true
+		return true
+	})
+	for team := range teams {
+		v.Jobs(team, func(j *record.Job) bool {
+			if !strings.HasPrefix(j.Key, team) {
+				return false
+			}
+			if p := s.specs.Get(v.Deploy(j.Key, j.Deploy)); p != nil {
+				for _, task := range p.Spec.Tasks {
+					inUse[team+task.Pool] = true
+				}
+			}
+			return true
+		})
+	}
+	return inUse
 }
 
 // How many holders a pool lists, and the reason of a waiting task.

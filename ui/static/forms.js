@@ -103,7 +103,7 @@ function replace(form, replacement, editedSince) {
   const focused = form.contains(document.activeElement) ? counterpart(document.activeElement) : null;
   form.closest('[data-form]')?.replaceWith(replacement);
   announce(replacement);
-  save(next, true);
+  save(next, false);
   const field = /** @type {HTMLElement | null} */ (next.querySelector('[aria-invalid]') ?? focused);
   field?.focus?.({ preventScroll: true });
   (replacement.querySelector('.invalid') ?? replacement.querySelector('[role=alert], .preview'))?.scrollIntoView({ block: 'nearest' });
