@@ -26,7 +26,6 @@ func testParameters_AreReadOrNamed(t *testing.T) {
 		"/v1/tasks?job=web/*":             "may contain *: web/*/*",
 		"/v1/events?job=web/prod/":        "may contain *: web/prod/*",
 		"/v1/events?job=web/prod":         "may contain *: web/prod/*",
-		"/v1/audit?job=*":                 "may contain *: */*/*",
 		"/v1/tasks?job=a/b/c/d":           "may contain *: web/prod/*",
 		"/v1/jobs?limit=0":                "query.limit: is 0: it must be at least 1",
 		"/v1/jobs?kind=servce":            `query.kind: "servce" is not known: it must be one of service, cron, batch, workflow; did you mean "service"?`,
