@@ -60,7 +60,7 @@ type historyFlags struct {
 }
 
 func (p *historyFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&p.f.Job, "job", "", "only jobs that match a pattern, such as web/prod/*")
+	c.Flags().StringVar(&p.f.Job, "job", "", "only this job, a part of its name, or a pattern such as web/prod/*")
 	c.Flags().StringVar(&p.f.Team, "team", "", "only this team")
 	c.Flags().StringVar(&p.f.Stage, "stage", "", "only this stage")
 	c.Flags().StringVar(&p.from, "from", "", "only records that ended at this `time` or later")

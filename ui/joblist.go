@@ -55,7 +55,7 @@ func (v *visit) loadJobList() (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	l.nameStateErrors()
+	l.nameErrorsByInput()
 	if v.r.URL.RawQuery == "" {
 		l.loadStarred(v)
 	}
@@ -73,8 +73,8 @@ func (v *visit) jobReader(f client.JobFilter) pageReader[api.Job] {
 // listedJob returns a job as lists have it, or false if it is gone or hidden. Unlike a read of the job, that is not
 // audited as a denied request.
 func (v *visit) listedJob(key string, recentRuns bool) (api.Job, bool) {
-	team, stage, name := api.JobKey(key).Split()
-	jobs, _ := readAll(v.jobReader(client.JobFilter{Team: team, Stage: stage, Name: name, RecentRuns: recentRuns}))
+	team, stage, _ := api.JobKey(key).Split()
+	jobs, _ := readAll(v.jobReader(client.JobFilter{Team: team, Stage: stage, Name: key, RecentRuns: recentRuns}))
 	i := slices.IndexFunc(jobs, func(j api.Job) bool { return j.Job == key })
 	if i < 0 {
 		return api.Job{}, false
@@ -82,17 +82,19 @@ func (v *visit) listedJob(key string, recentRuns bool) (api.Job, bool) {
 	return jobs[i], true
 }
 
-// nameStateErrors gives an error about the API's status the name of the page's filter.
-func (l *jobList) nameStateErrors() {
-	if message, ok := l.Invalid["status"]; ok {
-		l.Invalid["state"] = message
-		delete(l.Invalid, "status")
+// nameErrorsByInput gives errors about the API's parameters the names of the page's filters.
+func (l *jobList) nameErrorsByInput() {
+	for parameter, input := range map[string]string{"status": "state", "match": "name"} {
+		if message, ok := l.Invalid[parameter]; ok {
+			l.Invalid[input] = message
+			delete(l.Invalid, parameter)
+		}
 	}
 }
 
 func (l *jobList) filter() client.JobFilter {
 	f := client.JobFilter{
-		Team: l.Team, Stage: l.Stage, Name: l.Name, Kind: api.Kind(l.Kind), Sort: l.Sort, Reverse: l.Reverse,
+		Team: l.Team, Stage: l.Stage, Match: l.Name, Kind: api.Kind(l.Kind), Sort: l.Sort, Reverse: l.Reverse,
 		RecentRuns: true,
 	}
 	switch health := api.JobHealth(l.State); {
@@ -102,9 +104,6 @@ func (l *jobList) filter() client.JobFilter {
 		f.Health = health
 	default:
 		f.Status = l.State
-	}
-	if l.Name != "" && !strings.ContainsAny(l.Name, "*?[") {
-		f.Name = "*" + l.Name + "*"
 	}
 	return hideTaskJobs(f)
 }

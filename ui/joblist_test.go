@@ -58,3 +58,21 @@ func TestNow_FiltersPendingTasksAndDeploysByTeam(t *testing.T) {
 	require.Contains(t, other, "All is well")
 	require.NotContains(t, other, pendingJob)
 }
+
+func TestJobList_ForgivesItsFilters(t *testing.T) {
+	t.Parallel()
+	s, c := newSiteWithPendingJob(t, 1)
+	_, err := c.PutJob(t.Context(), batchSpec(pendingJob+"-report"), client.PutOptions{})
+	require.NoError(t, err)
+	b := s.browse()
+	for query, want := range map[string]int{
+		"name=SHOP+": 2, "name=devel/sh": 2, "name=web/devel/shop": 1, "name=*report": 1, "team=Web+": 2, "name=web": 0,
+	} {
+		require.Len(t, b.collect(b.open("/ui/jobs?"+query), `name="job"`), want, query)
+	}
+	for name, want := range map[string]int{" SHOP": 1, "sho": 0, "sho*": 2, pendingJob: 1} {
+		jobs, err := c.Jobs(t.Context(), client.JobFilter{Name: name})
+		require.NoError(t, err)
+		require.Len(t, jobs.Items, want, "a script must not get more jobs than it has named: %q", name)
+	}
+}

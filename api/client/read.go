@@ -16,7 +16,8 @@ import (
 // JobFilter selects jobs. Empty fields match everything.
 type JobFilter struct {
 	Team, Stage string
-	Name        string // a pattern such as check*
+	Name        string // a whole name, or a pattern such as check*
+	Match       string // like Name, but a part of a name will do
 	Kind        api.Kind
 	Workflow    string // its task jobs; "none" for jobs that belong to no workflow
 	After       string // only workflows that wait for this job
@@ -59,6 +60,7 @@ func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], err
 	setParam(q, "team", f.Team)
 	setParam(q, "stage", f.Stage)
 	setParam(q, "name", f.Name)
+	setParam(q, "match", f.Match)
 	setParam(q, "kind", string(f.Kind))
 	setParam(q, "workflow", f.Workflow)
 	setParam(q, "after", f.After)

@@ -53,6 +53,15 @@ func JobName(filter, job string) bool {
 	return Job(filter, job)
 }
 
+// WholeJobName is like JobName, but a part of a name will not do. It is for lists that scripts act on.
+func WholeJobName(filter, job string) bool {
+	name := Normalize(filter)
+	if name == "" || isPattern(name) {
+		return JobName(name, job)
+	}
+	return name == job || name == path.Base(job)
+}
+
 // FullName returns the job that a filter names as team/stage/name, or false if it may select several.
 func FullName(filter string) (job string, ok bool) {
 	job = Normalize(filter)

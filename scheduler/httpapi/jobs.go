@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -27,7 +28,8 @@ type listJobsInput struct {
 	Paging
 	Team   string `query:"team" doc:"Team that owns the jobs"`
 	Stage  string `query:"stage" doc:"Stage of the jobs"`
-	Name   string `query:"name" doc:"Pattern of names: check*"`
+	Name   string `query:"name" doc:"Whole name, a pattern such as check*, or one job as team/stage/name"`
+	Match  string `query:"match" doc:"Like name, but a part of a name will do"`
 	Kind   string `query:"kind" enum:"service,cron,batch,workflow" doc:"Kind of the jobs"`
 	State  string `query:"state" enum:"running,deploying,waiting,paused,removing,idle" doc:"Coarse state of the jobs"`
 	Status string `query:"status" enum:"running,deploying,waiting,failing,paused,removing,idle,succeeded,failed,cancelled,missed" doc:"Status of the jobs; idle includes succeeded and cancelled"`
@@ -58,17 +60,18 @@ func (in *listJobsInput) prefix() string {
 func (s jobHandlers) listJobs(
 	ctx context.Context, v *engine.View, in *listJobsInput,
 ) (*opResponse[api.Page[api.Job]], error) {
-	matchName := func(string) bool { return true }
-	if in.Name != "" {
-		var err error
-		if matchName, err = glob("query.name", in.Name); err != nil {
-			return nil, err
-		}
+	if err := match.Check(in.Name); err != nil {
+		return nil, invalidInput("query.name", in.Name, "%v", err)
 	}
+	if err := match.Check(in.Match); err != nil {
+		return nil, invalidInput("query.match", in.Match, "%v", err)
+	}
+	in.Team, in.Stage = match.Normalize(in.Team), match.Normalize(in.Stage)
 	prefix, sees := in.prefix(), callerOf(ctx).sees
 	isSelected := func(r *record.Job) bool {
-		_, stage, name := api.JobKey(r.Key).Split()
-		matchesKey := isUnsetOr(in.Stage, stage) && matchName(name)
+		_, stage, _ := api.JobKey(r.Key).Split()
+		matchesName := match.WholeJobName(in.Name, r.Key) && match.JobName(in.Match, r.Key)
+		matchesKey := isUnsetOr(in.Stage, stage) && matchesName
 		return matchesKey && sees(r.Key) && s.matchesFilter(v, r, in)
 	}
 	jobs := func(from string, yield func(string, *record.Job) bool) {
