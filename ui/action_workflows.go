@@ -211,7 +211,18 @@ func markSucceededAction() *action {
 	return &action{name: "succeed", operation: "succeed-task", label: "Mark as succeeded",
 		explain: "Downstream tasks start as if this one had succeeded. Other failed tasks are not retried. " +
 			"A finished run continues in a rerun; if it already has one, the mark applies to the latest.",
-		basis: workflowTaskBasis,
+		basis: workflowTaskBasis, previewLabel: "Check the mark",
+		preview: func(v *visit, form url.Values) ([]string, error) {
+			w, err := v.markSucceeded(form, true, client.WriteOptions{})
+			if err != nil {
+				return nil, err
+			}
+			lines := []string{"The task can be marked."}
+			for _, warning := range w.Warnings {
+				lines = append(lines, "Warning: "+warning+".")
+			}
+			return lines, nil
+		},
 		fields: func(v *visit) ([]field, error) {
 			j, err := v.Job(v.ctx(), v.job())
 			if err != nil {
@@ -229,12 +240,7 @@ func markSucceededAction() *action {
 			}, afterCleanupFields(j.Spec)...), nil
 		},
 		do: func(v *visit, in submission) (result, error) {
-			values, err := api.ParseValues(in.Get("values"))
-			if err != nil {
-				return result{}, fieldError{"values", err.Error()}
-			}
-			w, err := v.SucceedTask(v.ctx(), v.job(), v.arg("run"), v.arg("task"),
-				api.TaskValues{Values: values, AfterCleanup: afterCleanupOf(in.Values)}, in.options())
+			w, err := v.markSucceeded(in.Values, false, in.options())
 			if err != nil {
 				return result{}, err
 			}
@@ -248,6 +254,15 @@ func markSucceededAction() *action {
 			}
 			return result{text: text, next: pathOf("ui/jobs", v.job(), "runs", run)}, nil
 		}}
+}
+
+func (v *visit) markSucceeded(form url.Values, plan bool, o client.WriteOptions) (*api.Written, error) {
+	values, err := api.ParseValues(form.Get("values"))
+	if err != nil {
+		return nil, fieldError{"values", err.Error()}
+	}
+	mark := api.TaskValues{Values: values, AfterCleanup: afterCleanupOf(form), Plan: plan}
+	return v.SucceedTask(v.ctx(), v.job(), v.arg("run"), v.arg("task"), mark, o)
 }
 
 func workflowTaskBasis(v *visit, _ url.Values) (subject, error) {

@@ -109,6 +109,7 @@ func (f *form) open(v *visit) error {
 	}
 	if err := f.loadPreview(v); err != nil {
 		f.showError(err)
+		f.Error = strings.TrimPrefix(f.Error, nothingDone) // nothing was requested either
 	}
 	if f.warn != nil {
 		f.Warnings = f.warn(v)

@@ -156,11 +156,7 @@ func (e *listEnd) lacksHistory(why string) {
 func filterErrors(p *api.Problem) map[string]string {
 	byName := map[string]string{}
 	for _, e := range p.Errors {
-		message := strings.ReplaceAll(e.Message, "query.", "")
-		if strings.HasPrefix(message, "is ") || strings.HasPrefix(message, "has ") {
-			message = "this " + message
-		}
-		byName[strings.TrimPrefix(e.Location, "query.")] = sentence(message)
+		byName[strings.TrimPrefix(e.Location, "query.")] = asStatement(strings.ReplaceAll(e.Message, "query.", ""))
 	}
 	return byName
 }

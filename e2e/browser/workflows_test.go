@@ -220,7 +220,7 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 	b.Click("Mark as succeeded")
 	b.Fill("values", "rows=42")
 	b.Do("choose", chromedp.SetValue(`dialog select[name="after_cleanup"]`, "keep them"))
-	b.Do("mark", chromedp.Click("dialog button.primary"))
+	b.Do("mark", chromedp.Click("dialog [data-acts]"))
 	b.AwaitText("Marked transform as succeeded.")
 	b.AwaitText("marked as succeeded by")
 }
