@@ -66,7 +66,9 @@ func (ts *tasks) noteUnready(t *task) {
 	hasJustRecovered := t.rec.Restarts > 0 && t.rec.UnreadyAt != 0 && ts.now-t.rec.ReadyAt < minRecovery
 	isFlapping := hasJustRecovered && t.rec.Successor == 0 // otherwise it makes way for another task
 	if t.rec.Ready && !isFlapping {
-		ts.editTask(t).UnreadyAt = ts.now
+		rec := ts.editTask(t)
+		rec.UnreadyAt = ts.now
+		rec.AbsentAt = ts.absent[rec.Agent].Since
 	}
 	if t.rec.Ready {
 		ts.recheckReadiness(t.job.slot(t.rec.Instance))

@@ -48,4 +48,9 @@ func testShortage_DisconnectedAgent(t *testing.T) {
 		bubble.Advance(40 * time.Second)
 		require.Equal(t, want, w.impacts())
 	}
+	since := func() time.Time { return *read[api.Summary](w, "/v1/summary").Impacts[0].Since }
+	disconnectedAt := since()
+	w.deliver(w.mesos.update(task.ID, core.MesosUnreachable, nil))
+	require.Equal(t, []string{job + " down 0/1 tasks_unreachable"}, w.impacts())
+	require.Equal(t, disconnectedAt, since(), "the outage does not begin again")
 }

@@ -3629,7 +3629,9 @@ type Task struct {
 	ReadyAt    int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
 	EndedAt    int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
 	// When its instance last stopped serving, or began to crash-loop. A replacement inherits it; see UnreadySince.
-	UnreadyAt        int64   `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
+	UnreadyAt int64 `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
+	// When its agent had lost contact, if it had at unready_at. It only dates the outage for people.
+	AbsentAt         int64   `protobuf:"varint,221,opt,name=absent_at,proto3" json:"absent_at,omitempty"`
 	Restarts         uint32  `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
 	QuickFailures    uint32  `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
 	ExitCode         int32   `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
@@ -3879,6 +3881,13 @@ func (x *Task) GetEndedAt() int64 {
 func (x *Task) GetUnreadyAt() int64 {
 	if x != nil {
 		return x.UnreadyAt
+	}
+	return 0
+}
+
+func (x *Task) GetAbsentAt() int64 {
+	if x != nil {
+		return x.AbsentAt
 	}
 	return 0
 }
@@ -5560,7 +5569,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\x90\x1b\n" +
+	"signatures\"\xaf\x1b\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5589,7 +5598,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bended_at\x18\x13 \x01(\x03R\bended_at\x12\x1f\n" +
 	"\n" +
 	"unready_at\x18\xa0\x01 \x01(\x03R\n" +
-	"unready_at\x12\x1b\n" +
+	"unready_at\x12\x1d\n" +
+	"\tabsent_at\x18\xdd\x01 \x01(\x03R\tabsent_at\x12\x1b\n" +
 	"\brestarts\x18\xa1\x01 \x01(\rR\brestarts\x12&\n" +
 	"\x0equick_failures\x18\v \x01(\rR\x0equick_failures\x12\x1c\n" +
 	"\texit_code\x18  \x01(\x05R\texit_code\x12\x1c\n" +

@@ -34,12 +34,23 @@ func shortageOf(d *service.Description, absent service.AbsentAgents) (out shorta
 			out.disconnected++
 			out.disconnectedAt = min(cmp.Or(out.disconnectedAt, since), since)
 		default:
-			out.add(in, in.UnreadySince(d.Job))
+			out.add(in, outageStart(in, in.UnreadySince(d.Job)))
 		}
 		out.hasServed = out.hasServed || slices.ContainsFunc(in.Tasks, hasCrashedAfterServing)
 	}
 	out.last = cmp.Or(out.last, out.first)
 	return out
+}
+
+// outageStart returns when an instance stopped serving. If Mesos only declared it unreachable at unreadyAt, that was
+// when its agent lost contact.
+func outageStart(in service.Instance, unreadyAt int64) int64 {
+	for _, t := range in.Tasks {
+		if t.UnreadyAt == unreadyAt && t.AbsentAt != 0 {
+			return t.AbsentAt
+		}
+	}
+	return unreadyAt
 }
 
 func hasCrashedAfterServing(t *record.Task) bool {
