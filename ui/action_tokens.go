@@ -31,12 +31,13 @@ func (s *Server) addTokenActions() {
 func (v *visit) isOwnToken() bool { return v.arg("token") != "" && v.arg("token") == v.Who.ID }
 
 func tokenBasis(v *visit, _ url.Values) (subject, error) {
-	for t, err := range client.All(func(cursor string) (*api.Page[api.Token], error) {
-		return v.Tokens(v.ctx(), client.TokenFilter{Cursor: cursor})
-	}) {
-		if err != nil {
-			return subject{}, err
-		}
+	all, err := readAll(func(cursor string, limit int) (*api.Page[api.Token], error) {
+		return v.Tokens(v.ctx(), client.TokenFilter{Cursor: cursor, Limit: limit})
+	})
+	if err != nil {
+		return subject{}, err
+	}
+	for _, t := range all {
 		if t.ID != v.arg("token") {
 			continue
 		}

@@ -92,7 +92,7 @@ func (s *Server) addLogPages() {
 // logFilter returns the filters in the page's address.
 func (v *visit) logFilter() (o client.JobLogOptions, err error) {
 	o.Grep, o.Stream, o.Process = v.query("grep"), v.query("stream"), v.query("process")
-	for _, text := range splitList(v.query("instance")) {
+	for _, text := range formList(v.r.URL.Query(), "instance") {
 		n, err := strconv.Atoi(text)
 		if err != nil {
 			return o, &api.Problem{
@@ -103,13 +103,10 @@ func (v *visit) logFilter() (o client.JobLogOptions, err error) {
 		}
 		o.Instances = append(o.Instances, n)
 	}
-	o.Runs = splitList(v.query("run"))
+	o.Runs = formList(v.r.URL.Query(), "run")
 	o.From, err = parseQueryTime(v.query("from"))
 	return o, err
 }
-
-// splitList splits at commas and spaces.
-func splitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 // parseQueryTime parses a time in a URL. A time without a zone is in UTC, as the plain page states.
 func parseQueryTime(text string) (time.Time, error) {
