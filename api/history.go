@@ -37,7 +37,7 @@ type HistoryFilter struct {
 	// events, which concern a job or a team. The server sets both; requests cannot.
 	Sees   func(job string) bool
 	Audits func(job, team string) bool
-	// The server moves Actor to ActorPart, and Agent to HostPart, if it is not a full name. No index serves those.
+	// ActorPart and HostPart are like Actor and Agent, but a part of a name will do. No index serves ActorPart.
 	ActorPart, HostPart string
 }
 

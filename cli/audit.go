@@ -33,7 +33,7 @@ and Idempotency-Key, and what changed.`,
 		Example: "  perigee audit list --job 'payments/prod/*' --since 24h\n" +
 			"  perigee audit list --token-id 435namd367 -o json",
 	}
-	c.Flags().StringVar(&p.f.Actor, "by", "", "only by this user, or a part of the name")
+	c.Flags().StringVar(&p.f.ActorPart, "by", "", "only by this user, or a part of the name")
 	c.Flags().StringVar(&p.f.Secret, "secret", "", "only about this secret, or a part of its name")
 	c.Flags().StringVar(&p.f.Token, "token-id", "", "only with the token that has this ID")
 	c.Flags().StringVar(&p.f.Operation, "operation", "",

@@ -47,7 +47,7 @@ func pastRunsCommand(a *app) *cobra.Command {
 		"only these states, separated by commas: succeeded, failed, cancelled, skipped, missed")
 	c.Flags().StringArrayVar(&p.parameters, "param", nil, "only with this parameter, as NAME=VALUE; may be repeated")
 	c.Flags().StringVar(&p.f.Text, "text", "", "only with all of these words in the error")
-	c.Flags().StringVar(&p.f.Actor, "by", "", "only started by this user")
+	c.Flags().StringVar(&p.f.ActorPart, "by", "", "only started by this user, or a part of the name")
 	c.Flags().StringVar(&p.f.Group, "group", "", "only runs in this group")
 	return historyListCommand(a, c, p, (*client.Client).PastRuns, func(
 		o *output, runs paging.List[api.Run],
@@ -75,7 +75,7 @@ func pastDeploysCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&p.states, "state", "",
 		"only these states, separated by commas: succeeded, failed, superseded, rolled_back, cancelled")
 	c.Flags().StringVar(&p.f.Text, "text", "", "only with all of these words in the message or reason")
-	c.Flags().StringVar(&p.f.Actor, "by", "", "only by this author")
+	c.Flags().StringVar(&p.f.ActorPart, "by", "", "only by this author, or a part of the name")
 	return historyListCommand(a, c, p, (*client.Client).PastDeploys, func(
 		o *output, deploys paging.List[api.Deploy],
 	) error {
@@ -93,7 +93,7 @@ func pastEventsCommand(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List past events"}
 	c.Flags().StringVar(&p.types, "type", "", "only event types that match patterns, such as deploy.*,task.failed")
 	c.Flags().StringVar(&p.f.Agent, "agent", "", "only about this agent (host or ID)")
-	c.Flags().StringVar(&p.f.Actor, "by", "", "only caused by this user")
+	c.Flags().StringVar(&p.f.ActorPart, "by", "", "only caused by this user, or a part of the name")
 	c.Flags().StringVar(&p.f.Task, "task", "", "only about this task")
 	c.Flags().StringVar(&p.f.Run, "run", "", "only about this run")
 	c.Flags().StringVar(&p.f.Object, "object", "", "only about the webhook, token or deploy group with this ID")

@@ -170,13 +170,8 @@ func testStatusSummarizesABacklog(t *testing.T) {
 	require.Greater(t, strings.Count(w.must("status", job, "-o", "wide"), "\n"), 502)
 
 	r := w.run("status", job, "-o", "json")
-	var status struct {
-		Tasks   []api.Task
-		Omitted int `json:"tasks_omitted"`
-	}
+	var status struct{ Tasks []api.Task }
 	require.NoError(t, json.Unmarshal([]byte(r.stdout), &status))
-	require.Len(t, status.Tasks, 2+api.MaxSummarizedRuns)
-	require.Equal(t, 400, status.Omitted)
-	require.Contains(t, r.stderr, "there are 400 more")
+	require.Len(t, status.Tasks, 502, "a script acts on all")
 	require.Contains(t, w.must("explain", job), "500 tasks of deploy 1 are pending")
 }

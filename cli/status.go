@@ -32,7 +32,7 @@ func statusCommand(a *app) *cobra.Command {
 On a terminal, the output fits the window, so that the problems stay in sight. If there is
 too little room, problems are shortened to their causes, and lists are cut short: -o wide
 shows all problems, and all tasks of a job. Output to a pipe or a file is not shortened,
-except that the tasks of a backlog of more than 100 runs are counted.`,
+except that the tasks of a backlog of more than 100 runs are counted. JSON has all.`,
 		Args:              cobra.MaximumNArgs(1),
 		Example:           "  perigee status web/prod/checkout\n  perigee status --cluster --by zone",
 		ValidArgsFunction: completeJobs(a),
@@ -49,7 +49,7 @@ except that the tasks of a backlog of more than 100 runs are counted.`,
 			if err := checkJob(args[0]); err != nil {
 				return err
 			}
-			s, err := fetchJobStatus(cmd.Context(), c, args[0], a.wide)
+			s, err := fetchJobStatus(cmd.Context(), c, args[0], a.wide || a.isJSON())
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ except that the tasks of a backlog of more than 100 runs are counted.`,
 			if err != nil {
 				return err
 			}
-			return a.showPart(s, s.extent(a.isJSON()), func() { printStatus(a.output, s) })
+			return a.showPart(s, s.extent(), func() { printStatus(a.output, s) })
 		}),
 	}
 	c.Flags().BoolVar(&cluster, "cluster", false,
@@ -89,7 +89,7 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string, allTasks 
 	if err != nil {
 		return nil, err
 	}
-	s.TasksOmitted = summary.Omitted.Total()
+	s.tasksOmitted = summary.Omitted.Total()
 	for _, t := range slices.Backward(summary.Tasks) {
 		switch {
 		case t.EndedAt == nil:
@@ -114,12 +114,10 @@ func fetchJobStatus(ctx context.Context, c *client.Client, job string, allTasks 
 
 // jobStatus is the output of `status JOB`.
 type jobStatus struct {
-	Job   *api.Job   `json:"job"`
-	Tasks []api.Task `json:"tasks"`
-	// TasksOmitted counts the live tasks of runs that Tasks leaves out.
-	TasksOmitted int        `json:"tasks_omitted,omitempty"`
-	Failures     []api.Task `json:"failures"`       // newest first
-	Runs         []api.Run  `json:"runs,omitempty"` // newest first
+	Job      *api.Job   `json:"job"`
+	Tasks    []api.Task `json:"tasks"`
+	Failures []api.Task `json:"failures"`       // newest first
+	Runs     []api.Run  `json:"runs,omitempty"` // newest first
 	// Held are the started tasks of a workflow's runs that cannot proceed.
 	Held []heldTask `json:"held,omitempty"`
 	// Deploy is the deploy in progress, with its spec.
@@ -127,16 +125,13 @@ type jobStatus struct {
 	// Sources are the Git repositories that deploy the job.
 	Sources []api.Repository `json:"sources,omitempty"`
 
-	historyErr error // why Runs may lack earlier ones
+	tasksOmitted int   // live tasks of runs that Tasks leaves out
+	historyErr   error // why Runs may lack earlier ones
 }
 
 // extent returns what the status leaves out. Its text counts the omitted tasks itself, below their table.
-func (s *jobStatus) extent(isJSON bool) paging.Extent {
-	e := paging.Extent{Missing: paging.MissingHistory("runs", s.historyErr)}
-	if isJSON {
-		e.Omitted, e.Advice = s.TasksOmitted, "`perigee task list "+s.Job.Job+"` lists all tasks"
-	}
-	return e
+func (s *jobStatus) extent() paging.Extent {
+	return paging.Extent{Missing: paging.MissingHistory("runs", s.historyErr)}
 }
 
 const (
@@ -189,7 +184,7 @@ func (s *jobStatus) print(o *output, maxRows int, shown *shownErrors) {
 	} else if r != nil {
 		summary = append(summary, fmt.Sprintf("last result: %s %s ago", o.state(r.State), o.ago(r.EndedAt)))
 	}
-	if j.Kind == api.KindService || s.TasksOmitted > 0 {
+	if j.Kind == api.KindService || s.tasksOmitted > 0 {
 		summary = append(summary, summarizeTasks(*j))
 	}
 	o.printf("%s  %s\n", o.paint(bold, j.Job), strings.Join(summary, ", "))
@@ -278,7 +273,7 @@ func withoutShownErrors(d *api.Deploy, shown *shownErrors) *api.Deploy {
 // printLiveTasks lists at most maxRows tasks. If there are more, those with trouble come first, and queued runs last.
 func (s *jobStatus) printLiveTasks(o *output, maxRows int, shown *shownErrors) {
 	j, tasks := s.Job, s.Tasks
-	if s.TasksOmitted > 0 {
+	if s.tasksOmitted > 0 {
 		maxRows = min(maxRows, maxBacklogRows)
 	}
 	unconfirmed := unconfirmedNotes(j)
@@ -300,7 +295,7 @@ func (s *jobStatus) printLiveTasks(o *output, maxRows int, shown *shownErrors) {
 		byRank := func(x, y api.Task) int { return rank(x) - rank(y) }
 		tasks = slices.SortedStableFunc(slices.Values(tasks), byRank)[:maxRows]
 	}
-	omitted := len(s.Tasks) - len(tasks) + s.TasksOmitted
+	omitted := len(s.Tasks) - len(tasks) + s.tasksOmitted
 	printSection(o, tasks, header, func(t api.Task) []string {
 		row := []string{nameWithinJob(&t), t.ID, o.state(t.Condition())}
 		if j.Kind == api.KindService {

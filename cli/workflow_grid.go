@@ -69,16 +69,16 @@ func gridColumns(
 	for _, r := range runs.Items {
 		byID[r.ID] = r
 	}
-	for _, a := range j.Attention {
-		needsAttention[a.Run] = true
-		if _, isKnown := byID[a.Run]; isKnown || a.Run == "" {
+	for _, id := range runsNeedingAttention(ctx, c, j) {
+		needsAttention[id] = true
+		if _, isKnown := byID[id]; isKnown {
 			continue
 		}
-		if r, err := c.WorkflowRun(ctx, job, a.Run); err == nil {
+		if r, err := c.WorkflowRun(ctx, job, id); err == nil {
 			byID[r.ID] = *r
 		} else {
 			columns.Missing = append(columns.Missing,
-				fmt.Sprintf("run %s needs attention, but cannot be read: %v", a.Run, err))
+				fmt.Sprintf("run %s needs attention, but cannot be read: %v", id, err))
 		}
 	}
 	var known []api.Run
@@ -94,6 +94,25 @@ func gridColumns(
 	}
 	columns.Omitted = dates - len(columns.Items)
 	return columns, nil
+}
+
+// runsNeedingAttention returns the IDs of a workflow's unresolved failures. The problem of a backfill names only its
+// newest.
+func runsNeedingAttention(ctx context.Context, c *client.Client, j *api.Job) (ids []string) {
+	for _, a := range j.Attention {
+		if a.Run != "" {
+			ids = append(ids, a.Run)
+		}
+		if a.Group == "" {
+			continue
+		}
+		if group, err := c.RunGroup(ctx, j.Job, a.Group); err == nil { // otherwise the newest stands for all
+			for _, r := range group.Failures {
+				ids = append(ids, r.ID)
+			}
+		}
+	}
+	return ids
 }
 
 // gridCellWidth is the width of a run in the grid, with the space before the next.

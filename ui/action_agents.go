@@ -40,7 +40,7 @@ func holdOps() []holdOp {
 	return []holdOp{
 		{name: "freeze", label: "Freeze", verb: "Froze", send: (*client.Client).FreezeAgents,
 			fields:  []field{reasonField(), duration},
-			explain: "A frozen agent gets no new tasks. Running tasks stay."},
+			explain: "A frozen agent gets no new tasks. Running tasks stay, so this ends a drain or a decommission."},
 		{name: "drain", label: "Drain", verb: "Started to drain", drains: true, send: (*client.Client).DrainAgents,
 			fields: []field{reasonField(), duration, deadline},
 			explain: "A drained agent gets no new tasks, and its tasks are moved. " +
@@ -49,7 +49,7 @@ func holdOps() []holdOp {
 			send: (*client.Client).DecommissionAgents, fields: []field{reasonField(), deadline},
 			explain: "Drains an agent permanently: it gets no new tasks until another has taken its place."},
 		{name: "activate", label: "Activate", verb: "Activated", send: (*client.Client).ActivateAgents,
-			explain: "An active agent gets new tasks again."},
+			explain: "Ends a freeze, a drain or a decommission. The agent gets new tasks again."},
 	}
 }
 

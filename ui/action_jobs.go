@@ -132,8 +132,17 @@ func scaleAction() *action {
 		}}
 }
 
+// pauseBasis keeps the reason of a temporary pause that gets another end.
+func pauseBasis(v *visit, values url.Values) (subject, error) {
+	s, err := jobBasis(pauseFact)(v, values)
+	if err == nil {
+		s.settings = url.Values{"reason": {s.object.(*api.Job).PauseReason}}
+	}
+	return s, err
+}
+
 func pauseJobAction() *action {
-	return &action{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: jobBasis(pauseFact),
+	return &action{name: "pause", operation: "pause-job", label: "Pause", danger: true, basis: pauseBasis,
 		explain: "Stops all instances of a service, and starts nothing new until the job is resumed. " +
 			"Runs that have started continue, but those of workflows start no further tasks.",
 		fields: staticFields(reasonField(),

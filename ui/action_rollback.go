@@ -23,11 +23,25 @@ func rollbackAction() *action {
 			if to.Value == "" && j.RollbackTo != 0 {
 				to.Value = fmt.Sprint(j.RollbackTo)
 			}
-			return []field{to, reasonField()}, nil
+			fields := []field{to, reasonField()}
+			if d := deployInProgress(j); d != nil {
+				fields = append(fields, field{Name: "replace", Type: "checkbox",
+					Label: fmt.Sprintf("Supersede deploy %d, which is in progress", d.Number),
+					Help:  "This is not needed to undo it."})
+			}
+			return fields, nil
 		},
 		preview: previewRollback, previewLabel: "Show what would change",
 		do: rollBack,
 	}
+}
+
+// deployInProgress returns the unfinished deploy of a job, or nil.
+func deployInProgress(j *api.Job) *api.Deploy {
+	if d := j.LatestDeploy; d != nil && d.EndedAt == nil {
+		return d
+	}
+	return nil
 }
 
 // rollBack returns to the deploy in the form, and never to a default, which may have changed since it was shown.
@@ -39,7 +53,7 @@ func rollBack(v *visit, in submission) (result, error) {
 	if to == 0 {
 		return result{}, fieldError{"to", "enter the number of the deploy to return to"}
 	}
-	r := api.RollbackRequest{To: to, BasedOn: &in.job().IntentRevision}
+	r := api.RollbackRequest{To: to, BasedOn: &in.job().IntentRevision, Replace: isChecked(in.Values, "replace")}
 	r.Message = in.Get("reason")
 	d, err := v.Rollback(v.ctx(), v.job(), r, in.jobOptions())
 	if err != nil {
@@ -84,12 +98,15 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	undoesRollout := j.LatestDeploy != nil && j.LatestDeploy.Rollout != nil && j.LatestDeploy.Rollout.Back == number
+	if d := deployInProgress(j); d != nil && !undoesRollout && !isChecked(form, "replace") {
+		return nil, fmt.Errorf("deploy %d is in progress: wait for it, or choose to supersede it", d.Number)
+	}
 	lines := []string{"Returns to deploy " + describeDeploy(to)}
 	if to.Spec == nil || j.Spec == nil {
 		return append(lines, "Its spec is no longer kept."), nil
 	}
-	// Only undoing a rollout restores the number of instances.
-	if d := j.LatestDeploy; d == nil || d.Rollout == nil || d.Rollout.Back != number {
+	if !undoesRollout { // only that restores the number of instances
 		to.Spec.Instances = j.Spec.Instances
 	}
 	for _, c := range api.DiffDeploys(api.Deploy{Spec: j.Spec, Defaults: j.Defaults}, *to) {

@@ -63,8 +63,13 @@ func (v *visit) skipTeardownsFields() ([]field, error) {
 	if err != nil || !slices.ContainsFunc(r.Tasks, isTeardown) { // the runs of other kinds of jobs have no tasks
 		return nil, nil
 	}
-	return []field{{Name: skipTeardownsField, Label: "Also stop the teardowns", Type: "checkbox",
-		Help: "Otherwise they still run, and the run ends after them. Stopping them may leave resources behind."}}, nil
+	skip := field{Name: skipTeardownsField, Label: "Also stop the teardowns", Type: "checkbox",
+		Help: "Otherwise they still run, and the run ends after them. Stopping them may leave resources behind."}
+	j, err := v.Job(v.ctx(), v.job())
+	if err == nil && j.State == "removing" { // the removal has cancelled everything else
+		skip.Value = "yes"
+	}
+	return []field{skip}, err
 }
 
 // runGroupBasis returns the basis of an action on the group in the query. factsOf gets the group's counts.

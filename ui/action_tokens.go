@@ -31,6 +31,9 @@ func (s *Server) addTokenActions() {
 func (v *visit) isOwnToken() bool { return v.arg("token") != "" && v.arg("token") == v.Who.ID }
 
 func tokenBasis(v *visit, _ url.Values) (subject, error) {
+	if v.isOwnToken() && !v.Who.Actions.Has("list-tokens") {
+		return subject{Name: "your token", Facts: []fact{{"ID", v.Who.ID}, {"Name", v.Who.Name}}}, nil
+	}
 	all, err := readAll(func(cursor string, limit int) (*api.Page[api.Token], error) {
 		return v.Tokens(v.ctx(), client.TokenFilter{Cursor: cursor, Limit: limit})
 	})

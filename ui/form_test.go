@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"os"
@@ -172,4 +173,39 @@ func TestForms_ActOnlyOnThePreviewThatWasShown(t *testing.T) {
 	j, err := c.Job(t.Context(), "web/devel/paint")
 	require.NoError(t, err)
 	require.Equal(t, "./v1", j.Spec.Command)
+}
+
+func TestPause_KeepsItsReasonWithAnotherEnd(t *testing.T) {
+	t.Parallel()
+	s, c := newSiteWithPendingJob(t, 0)
+	_, err := c.PauseJobFor(t.Context(), pendingJob, "incident 7", time.Hour, client.WriteOptions{})
+	require.NoError(t, err)
+	s.browse().submit("/ui/jobs/"+pendingJob+"/do/pause", url.Values{"for": {"3h"}})
+	j, err := c.Job(t.Context(), pendingJob)
+	require.NoError(t, err)
+	require.Equal(t, "incident 7", j.PauseReason)
+	require.Greater(t, time.Until(j.Timed[0].Until), 2*time.Hour)
+}
+
+func TestRollback_AsksBeforeItSupersedesADeploy(t *testing.T) {
+	t.Parallel()
+	s, c := newOpenSite(t)
+	deploy := func(number uint32, instances string) {
+		putJob(t, c, fmt.Sprintf(`{"job": %q, "kind": "service", "command": "./v%d", "instances": %s,
+			"resources": {"cpus": 1000, "memory": "64MiB"}}`, pendingJob, number, instances))
+		if instances == "0" {
+			_, err := c.AwaitDeploy(t.Context(), pendingJob, number, time.Minute)
+			require.NoError(t, err)
+		}
+	}
+	deploy(1, "0")
+	deploy(2, "0")
+	deploy(3, "1") // it stays pending
+	b, path := s.browse(), "/ui/jobs/"+pendingJob+"/do/rollback"
+	require.Contains(t, b.open(path).text, "data-acts", "undoing it supersedes nothing")
+	older := b.open(path + "?to=1")
+	require.Contains(t, older.text, "Deploy 3 is in progress")
+	require.NotContains(t, older.text, "data-acts")
+	chosen := b.send(older, url.Values{"replace": {"yes"}, "preview": {"yes"}})
+	require.Contains(t, b.send(chosen, nil).text, "Started the rollback")
 }

@@ -23,8 +23,8 @@ func (p *historyPage[T]) InputTo() string   { return formatInputTime(p.To) }
 
 func loadHistory[T any](v *visit, read historyReader[T]) (p *historyPage[T], err error) {
 	p = &historyPage[T]{State: v.query("state"), HistoryFilter: api.HistoryFilter{
-		Job: v.query("job"), Agent: v.query("agent"), Text: strings.TrimSpace(v.query("text")),
-		Actor: v.query("actor"), Secret: v.query("secret"), Operation: v.query("operation"),
+		Job: v.query("job"), HostPart: v.query("agent"), Text: strings.TrimSpace(v.query("text")),
+		ActorPart: v.query("actor"), Secret: v.query("secret"), Operation: v.query("operation"),
 		States: strict.Split(v.query("state")), Limit: historyRowsPerPage,
 	}}
 	p.Invalid = map[string]string{}

@@ -73,7 +73,7 @@ func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
 		}
 		c := gridColumn{WorkflowRun: runs.tasksOf(date.Run), Path: pathOf("ui/jobs", j.Job, "runs", date.Run.ID),
 			Label: runLabel(date.Run)}
-		if runs.needsAttention[date.Run.ID] {
+		if date.NeedsAttention {
 			troubled = append(troubled, nextStep{c.Label, c.Path})
 		}
 		if date.Runs > 1 {

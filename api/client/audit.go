@@ -11,6 +11,7 @@ import (
 func (c *Client) Audit(ctx context.Context, f api.HistoryFilter) (*api.HistoryPage[api.AuditEntry], error) {
 	q := historyQuery(f)
 	setParam(q, "actor", f.Actor)
+	setParam(q, "actor_part", f.ActorPart)
 	setParam(q, "token", f.Token)
 	setParam(q, "operation", f.Operation)
 	setParam(q, "object", f.Object)

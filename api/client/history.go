@@ -23,6 +23,7 @@ func (c *Client) History(ctx context.Context) (*api.HistoryState, error) {
 func (c *Client) PastTasks(ctx context.Context, f api.HistoryFilter) (*api.HistoryPage[api.Task], error) {
 	q := historyQuery(f)
 	setParam(q, "agent", f.Agent)
+	setParam(q, "host_part", f.HostPart)
 	setParam(q, "text", f.Text)
 	setParam(q, "run", f.Run)
 	return get[api.HistoryPage[api.Task]](ctx, c, historyPath+"/tasks", q)
@@ -38,6 +39,7 @@ func (c *Client) PastRuns(ctx context.Context, f api.HistoryFilter) (*api.Histor
 	q := historyQuery(f)
 	setParam(q, "text", f.Text)
 	setParam(q, "actor", f.Actor)
+	setParam(q, "actor_part", f.ActorPart)
 	setParam(q, "group", f.Group)
 	for name, value := range f.Parameters {
 		q.Add("parameter", name+"="+value)
@@ -113,6 +115,7 @@ func (c *Client) PastDeploys(ctx context.Context, f api.HistoryFilter) (*api.His
 	q := historyQuery(f)
 	setParam(q, "text", f.Text)
 	setParam(q, "actor", f.Actor)
+	setParam(q, "actor_part", f.ActorPart)
 	setParam(q, "workflow", f.Workflow)
 	return get[api.HistoryPage[api.Deploy]](ctx, c, historyPath+"/deploys", q)
 }
@@ -126,7 +129,9 @@ func (c *Client) PastDeploy(ctx context.Context, job string, number uint32) (*ap
 func (c *Client) PastEvents(ctx context.Context, f api.HistoryFilter) (*api.HistoryPage[api.Event], error) {
 	q := historyQuery(f)
 	setParam(q, "agent", f.Agent)
+	setParam(q, "host_part", f.HostPart)
 	setParam(q, "actor", f.Actor)
+	setParam(q, "actor_part", f.ActorPart)
 	setParam(q, "task", f.Task)
 	setParam(q, "run", f.Run)
 	setParam(q, "object", f.Object)

@@ -14,6 +14,8 @@ import (
 type Column struct {
 	Run  api.Run // the one that counts
 	Runs int     // how many there are
+	// NeedsAttention is set if one of them does, even while another repairs it.
+	NeedsAttention bool
 	// IsOlder is set if the column is shown only because it needs attention. Dates after it may be left out.
 	IsOlder bool
 }
@@ -41,6 +43,7 @@ func Columns(runs []api.Run, n int, needsAttention map[string]bool) []Column {
 			c.Run = r
 		}
 		c.Runs++
+		c.NeedsAttention = c.NeedsAttention || needsAttention[r.ID]
 		bySubject[key] = c
 	}
 	var all []Column
@@ -53,7 +56,7 @@ func Columns(runs []api.Run, n int, needsAttention map[string]bool) []Column {
 	for i := range max(0, len(all)-n) {
 		all[i].IsOlder = true
 	}
-	return slices.DeleteFunc(all, func(c Column) bool { return c.IsOlder && !needsAttention[c.Run.ID] })
+	return slices.DeleteFunc(all, func(c Column) bool { return c.IsOlder && !c.NeedsAttention })
 }
 
 // subject is what the runs of a column have in common: the start of their interval, or else the first run's ID.

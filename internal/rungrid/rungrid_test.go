@@ -48,6 +48,9 @@ func TestColumns(t *testing.T) {
 		"an old failure is added": {
 			[]api.Run{run("a", 8, "succeeded"), run("b", 9, "succeeded"), run("c", 1, "failed")}, "c",
 			[]string{"c", "a", "b"}},
+		"an old failure stays while it is being repaired": {
+			[]api.Run{run("a", 8, "succeeded"), run("b", 9, "succeeded"), run("c", 1, "failed"), run("d", 1, "active")},
+			"c", []string{"d", "a", "b"}},
 		"reruns without a date share a column": {
 			[]api.Run{run("a", 0, "failed"), rerun("b", "a"), rerun("c", "b"), run("d", 0, "failed")}, "",
 			[]string{"c", "d"}},

@@ -94,9 +94,9 @@ func (f actionFinder) isHeld(work api.Work) bool {
 
 func (f actionFinder) ofAgent(a *placement.Status) api.Actions {
 	hold := core.UserHold(f.v.Hold(a.Host))
-	isFrozen := hold != nil && !hold.Drain
-	isEmptied := hold.GetDrainedAt() != 0 // until then, a repeated drain may set a deadline
-	isPresent := a.ID != ""               // a held machine may be gone
+	isFrozen := hold != nil && !hold.Drain && hold.Until == 0 // a temporary freeze may get another end
+	isEmptied := hold.GetDrainedAt() != 0                     // until then, a repeated drain may set a deadline
+	isPresent := a.ID != ""                                   // a held machine may be gone
 	return f.permitted(states{
 		"freeze-agents":       isPresent && !isFrozen,
 		"drain-agents":        isPresent && !isEmptied,

@@ -86,7 +86,8 @@ func (f *runActionFinder) addToRun(out *api.Run, r *record.Run) {
 }
 
 func (f *runActionFinder) add(out *api.Run, r *record.Run, canContinue func(last *record.Run) bool) {
-	all := states{"cancel-run": f.acceptsChanges && allow.CancelRun(r) == nil}
+	holdsUpRemoval := f.reader.isWorkflow && f.v.Job(r.Job).GetRemoving() // until its teardowns are skipped
+	all := states{"cancel-run": (f.acceptsChanges || holdsUpRemoval) && allow.CancelRun(r) == nil}
 	if last := f.lastOf(r); last != nil {
 		if last.Id != r.Id {
 			out.Rerun = &api.LastRerun{ID: last.Id}

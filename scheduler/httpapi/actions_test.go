@@ -483,3 +483,23 @@ func TestMark_PlanReturnsTheRefusalAndChangesNothing(t *testing.T) {
 		require.Len(t, read[api.Page[api.Run]](w, actionsPath+"/runs").Items, 1)
 	})
 }
+
+// Skipping its teardowns is the only way to end a removal that waits for them.
+func TestActions_CancelAWorkflowThatIsBeingRemoved(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const job = "etl/prod/daily"
+		w := begin(t)
+		w.put(job, `{"kind":"workflow","tasks":{"create":{`+work+`},"drop":{"undoes":["create"],`+work+`}}}`)
+		started, err := w.StartRuns(ctx, job, []api.NewRun{{}}, client.WriteOptions{})
+		require.NoError(t, err)
+		w.end(w.awaitRunning(job+"--create", 1)[0].ID, 0)
+		w.awaitRunning(job+"--drop", 1)
+		_, err = w.RemoveJob(ctx, job, client.WriteOptions{})
+		require.NoError(t, err)
+		run, err := w.WorkflowRun(ctx, job, started.Runs[0])
+		require.NoError(t, err)
+		require.Equal(t, api.Actions{"cancel-run"}, run.Actions)
+		_, err = w.CancelRunSkippingTeardowns(ctx, job, run.ID, client.WriteOptions{})
+		require.NoError(t, err)
+	})
+}

@@ -21,7 +21,8 @@ type auditHandlers struct {
 
 type listAuditInput struct {
 	HistoryParams
-	Actor     string `query:"actor" maxLength:"1024" doc:"Who made the write: a full name, or a part of one"`
+	Actor     string `query:"actor" maxLength:"1024" doc:"Name of the caller that made the write"`
+	ActorPart string `query:"actor_part" maxLength:"1024" doc:"Like actor, but a part of the name will do"`
 	Token     string `query:"token" maxLength:"1024" doc:"ID of the token that was used"`
 	Operation string `query:"operation" maxLength:"64" doc:"Operation of this API: put-job, scale-job, …; read-secrets lists the tasks that got secrets"`
 	Object    string `query:"object" maxLength:"255" doc:"ID of a deploy group, webhook or token"`
@@ -38,6 +39,7 @@ func (in *listAuditInput) filter(ctx context.Context) (api.HistoryFilter, error)
 		f.Types = []string{api.SecretsReadType}
 	}
 	f.Actor, f.Token, f.Operation, f.Object = in.Actor, in.Token, in.Operation, in.Object
+	f.ActorPart = in.ActorPart
 	f.Secret = match.Normalize(in.Secret)
 	c := callerOf(ctx)
 	f.Audits = func(job, team string) bool {
@@ -125,11 +127,6 @@ func (s auditHandlers) listAudit(
 		out.Body.History = s.History.State(ctx).HistoryExtent
 		out.Body.History.Gaps = gapsWithin(out.Body.History.Gaps, f.From, f.To)
 	}
-	fromStart := func(ctx context.Context, f api.HistoryFilter) ([]engine.Published, string, error) {
-		found, _, err := s.readAudit(ctx, f, &auditCursor{}, out.Body.History)
-		return found, "", err
-	}
-	f, _ = widenToParts(ctx, s.Scheduler.View(), f, fromStart) // the next read reports the error
 	found, more, err := s.readAudit(ctx, f, &pos, out.Body.History)
 	if err != nil && len(found) == 0 {
 		return nil, err

@@ -97,10 +97,6 @@ func historyPage[R, T any](
 	ctx context.Context, s *handlerDeps, f api.HistoryFilter,
 	list func(context.Context, api.HistoryFilter) ([]R, string, error), convert func(R) T,
 ) (*opResponse[api.HistoryPage[T]], error) {
-	f, err := widenToParts(ctx, s.Scheduler.View(), f, list)
-	if err != nil {
-		return nil, historyProblem(err)
-	}
 	records, next, err := list(ctx, f)
 	if err != nil {
 		return nil, historyProblem(err)
@@ -139,10 +135,11 @@ func (s historyHandlers) prepareQuery(
 
 type pastTasksInput struct {
 	HistoryParams
-	Agent string `query:"agent" maxLength:"255" doc:"ID or host name of an agent, or a part of a host name"`
-	State string `query:"state" maxLength:"255" doc:"States of the tasks, separated by commas: finished, failed, killed, lost"`
-	Text  string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
-	Run   string `query:"run" maxLength:"255" doc:"ID of a run; needs job"`
+	Agent    string `query:"agent" maxLength:"255" doc:"ID or host name of an agent"`
+	HostPart string `query:"host_part" maxLength:"255" doc:"Like agent, but a part of a host name will do"`
+	State    string `query:"state" maxLength:"255" doc:"States of the tasks, separated by commas: finished, failed, killed, lost"`
+	Text     string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
+	Run      string `query:"run" maxLength:"255" doc:"ID of a run; needs job"`
 }
 
 func (s historyHandlers) listPastTasks(
@@ -152,7 +149,7 @@ func (s historyHandlers) listPastTasks(
 	if err != nil {
 		return nil, err
 	}
-	f.Agent, f.Run = in.Agent, in.Run
+	f.Agent, f.HostPart, f.Run = in.Agent, in.HostPart, in.Run
 	f.Text, err = checkSearchText(in.Text)
 	if err != nil {
 		return nil, err
@@ -184,7 +181,8 @@ type pastRunsInput struct {
 	State     string   `query:"state" maxLength:"255" doc:"States of the runs, separated by commas: succeeded, failed, cancelled, skipped, missed"`
 	Parameter []string `query:"parameter,explode" maxItems:"20" doc:"Value of a parameter as NAME=VALUE; may be repeated"`
 	Text      string   `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
-	Actor     string   `query:"actor" maxLength:"255" doc:"Who requested or caused it: a full name, or a part of one"`
+	Actor     string   `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+	ActorPart string   `query:"actor_part" maxLength:"255" doc:"Like actor, but a part of the name will do"`
 	Group     string   `query:"group" maxLength:"255" doc:"Build or batch that the run belongs to"`
 }
 
@@ -195,7 +193,7 @@ func (s historyHandlers) listPastRuns(
 	if err != nil {
 		return nil, err
 	}
-	f.Actor, f.Group = in.Actor, in.Group
+	f.Actor, f.ActorPart, f.Group = in.Actor, in.ActorPart, in.Group
 	f.Text, err = checkSearchText(in.Text)
 	if err != nil {
 		return nil, err
@@ -224,9 +222,10 @@ func (s historyHandlers) listPastRuns(
 
 type pastDeploysInput struct {
 	HistoryParams
-	State string `query:"state" maxLength:"255" doc:"States of the deploys, separated by commas: succeeded, failed, superseded, rolled_back, cancelled"`
-	Text  string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
-	Actor string `query:"actor" maxLength:"255" doc:"Who requested or caused it: a full name, or a part of one"`
+	State     string `query:"state" maxLength:"255" doc:"States of the deploys, separated by commas: succeeded, failed, superseded, rolled_back, cancelled"`
+	Text      string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
+	Actor     string `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+	ActorPart string `query:"actor_part" maxLength:"255" doc:"Like actor, but a part of the name will do"`
 
 	Workflow string `query:"workflow" maxLength:"255" doc:"Only jobs for the tasks of this workflow; with none, all other jobs"`
 }
@@ -238,7 +237,7 @@ func (s historyHandlers) listPastDeploys(
 	if err != nil {
 		return nil, err
 	}
-	f.Actor = in.Actor
+	f.Actor, f.ActorPart = in.Actor, in.ActorPart
 	f.Text, err = checkSearchText(in.Text)
 	if err != nil {
 		return nil, err
@@ -274,12 +273,14 @@ func pastWorkflow(v *engine.View, job string) string {
 
 type pastEventsInput struct {
 	HistoryParams
-	Type   string `query:"type" maxLength:"1024" doc:"Patterns of event types, separated by commas: deploy.*,task.failed"`
-	Agent  string `query:"agent" maxLength:"255" doc:"ID or host name of an agent, or a part of a host name"`
-	Actor  string `query:"actor" maxLength:"255" doc:"Who requested or caused it: a full name, or a part of one"`
-	Task   string `query:"task" maxLength:"255" doc:"ID of a task"`
-	Run    string `query:"run" maxLength:"255" doc:"ID of a run; needs job"`
-	Object string `query:"object" maxLength:"255" doc:"ID of a deploy group, webhook, token or scheduler"`
+	Type      string `query:"type" maxLength:"1024" doc:"Patterns of event types, separated by commas: deploy.*,task.failed"`
+	Agent     string `query:"agent" maxLength:"255" doc:"ID or host name of an agent"`
+	HostPart  string `query:"host_part" maxLength:"255" doc:"Like agent, but a part of a host name will do"`
+	Actor     string `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+	ActorPart string `query:"actor_part" maxLength:"255" doc:"Like actor, but a part of the name will do"`
+	Task      string `query:"task" maxLength:"255" doc:"ID of a task"`
+	Run       string `query:"run" maxLength:"255" doc:"ID of a run; needs job"`
+	Object    string `query:"object" maxLength:"255" doc:"ID of a deploy group, webhook, token or scheduler"`
 }
 
 func (s historyHandlers) listPastEvents(
@@ -290,6 +291,7 @@ func (s historyHandlers) listPastEvents(
 		return nil, err
 	}
 	f.Agent, f.Actor, f.Task, f.Run, f.Object = in.Agent, in.Actor, in.Task, in.Run, in.Object
+	f.HostPart, f.ActorPart = in.HostPart, in.ActorPart
 	f.Types, err = parseTypePatterns(in.Type)
 	if err != nil {
 		return nil, err

@@ -53,13 +53,13 @@ async function open(address) {
 /**
  * Shows that a form is being sent, which also keeps it from being sent again meanwhile.
  * @param {HTMLFormElement} form
- * @param {boolean} isWorking
+ * @param {boolean} isBusy
  */
-function showWorking(form, isWorking) {
-  form.ariaBusy = String(isWorking);
-  for (const button of form.querySelectorAll('button')) button.disabled = isWorking;
+function showWorking(form, isBusy) {
+  form.ariaBusy = String(isBusy);
+  for (const button of form.querySelectorAll('button')) button.disabled = isBusy;
   form.querySelector('.working')?.remove();
-  if (!isWorking) return;
+  if (!isBusy) return;
   const status = Object.assign(document.createElement('span'), { className: 'working', role: 'status', textContent: 'Working…' });
   form.querySelector('.buttons')?.append(status);
 }
@@ -167,9 +167,20 @@ document.addEventListener('change', (event) => {
   if (previews && field.matches('select, [type=checkbox]')) field.form?.requestSubmit(previews);
 });
 
+// A dialog stays open until its response has come, or nobody would see a refusal.
+const isWorking = () => dialog.querySelector('form[aria-busy=true]') !== null;
+dialog.addEventListener('cancel', (event) => { if (isWorking()) event.preventDefault(); });
+
+// A selection of text that ends outside the dialog is a click on the backdrop too.
+let wasBackdropPressed = false;
+document.addEventListener('pointerdown', (event) => {
+  const { left, right, top, bottom } = dialog.getBoundingClientRect();
+  wasBackdropPressed = event.x < left || event.x > right || event.y < top || event.y > bottom;
+});
+
 document.addEventListener('click', (event) => {
   const target = /** @type {HTMLElement} */ (event.target);
-  if (target === dialog) dialog.close();
+  if (target === dialog && wasBackdropPressed && !isWorking()) dialog.close();
   if (target.matches('[data-copy]')) copy(/** @type {Element} */ (target.previousElementSibling), target);
   const link = target.closest('a[data-dialog], a[data-close]');
   if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
@@ -178,7 +189,7 @@ document.addEventListener('click', (event) => {
     open(link.getAttribute('href') ?? ''); // the href property of an SVG link is not a string
   } else if (dialog.open) {
     event.preventDefault();
-    dialog.close();
+    if (!isWorking()) dialog.close();
   } else {
     const form = link.closest('form');
     if (form) forget(form);

@@ -56,7 +56,7 @@ func causeOfDeploy(d *record.Deploy, reason string) api.Diagnosis {
 	case d.EndedBy != "" && d.State == record.DeployState_DEPLOY_STATE_ROLLED_BACK:
 		return api.Diagnosis{Cause: "The rollback was requested by `" + d.EndedBy + "`.",
 			Consequence: Sentence(d.Reason), // it names the instances and the data that are not restored
-			NextStep:    "Ask them why before you deploy this spec again.", Command: deployCommand(d)}
+			NextStep:    "Fix what led to it before you deploy this spec again.", Command: deployCommand(d)}
 	}
 	return OfDeployReason(d, reason)
 }

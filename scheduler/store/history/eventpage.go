@@ -166,7 +166,7 @@ func (r *reader) planEvents(
 	return p, func(e *record.Event) bool {
 		return e.At >= from && e.At < to && (e.Job == "" && !byJob || matchesJob(f, e.Job)) &&
 			(f.Agent == "" || e.Agent == f.Agent || e.Host == f.Agent) &&
-			(f.HostPart == "" || match.Text(f.HostPart, e.Host)) &&
+			matchesHostPart(f, e.Agent, e.Host) &&
 			matchesActor(f, e.Actor) && (f.Task == "" || e.Task == f.Task) &&
 			(f.Object == "" || e.Object == f.Object) &&
 			(f.Run == "" || e.Run == f.Run) && matchesType(f.Types, e.Type) && matchesAudit(f, e)

@@ -200,6 +200,10 @@ func (p *plan) termGroups(f api.HistoryFilter) (groups [][]string) {
 	return groups
 }
 
+func matchesHostPart(f api.HistoryFilter, agent, host string) bool {
+	return f.HostPart == "" || match.Text(f.HostPart, host) || strings.TrimSpace(f.HostPart) == agent
+}
+
 func matchesActor(f api.HistoryFilter, actor string) bool {
 	return (f.Actor == "" || f.Actor == actor) && (f.ActorPart == "" || match.Text(f.ActorPart, actor))
 }
@@ -285,10 +289,11 @@ func (r *reader) selectAgents(ctx context.Context, f api.HistoryFilter) (selecti
 	if !c.restricted {
 		return c, nil
 	}
-	query := `SELECT n, host FROM agents WHERE agent = ? UNION SELECT n, host FROM agents WHERE host = ?`
+	query := `SELECT n, agent, host FROM agents WHERE agent = ?
+		UNION SELECT n, agent, host FROM agents WHERE host = ?`
 	args := []any{f.Agent, f.Agent}
 	if f.Agent == "" {
-		query, args = `SELECT n, host FROM agents`, nil
+		query, args = `SELECT n, agent, host FROM agents`, nil
 	}
 	rows, err := r.query(ctx, query, args...)
 	if err != nil {
@@ -297,11 +302,11 @@ func (r *reader) selectAgents(ctx context.Context, f api.HistoryFilter) (selecti
 	defer rows.Close()
 	for rows.Next() {
 		var n int64
-		var host string
-		if err := rows.Scan(&n, &host); err != nil {
+		var agent, host string
+		if err := rows.Scan(&n, &agent, &host); err != nil {
 			return c, err
 		}
-		if match.Text(f.HostPart, host) {
+		if matchesHostPart(f, agent, host) {
 			c.numbers = append(c.numbers, n)
 		}
 	}

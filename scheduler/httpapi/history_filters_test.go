@@ -30,12 +30,13 @@ func testHistory_ForgivesFilters(t *testing.T) {
 	w := begin(t, withHistory)
 	w.runAndRemove(load)
 	w.runAndRemove(loader)
-	for _, f := range []api.HistoryFilter{{Job: " LOAD"}, {Job: "etl/*"}, {Team: "ETL "}, {Agent: "HOST-"}} {
+	for _, f := range []api.HistoryFilter{{Job: " LOAD"}, {Job: "etl/*"}, {Team: "ETL "}, {HostPart: "HOST-"}} {
 		require.ElementsMatch(t, []string{load, loader}, w.jobsOfPastTasks(f), "%+v", f)
 	}
 	require.Equal(t, []string{load}, w.jobsOfPastTasks(api.HistoryFilter{Job: load}), "a full name is exact")
 	require.Empty(t, w.jobsOfPastTasks(api.HistoryFilter{Job: "shop"}))
-	require.Empty(t, w.jobsOfPastTasks(api.HistoryFilter{Agent: "other"}))
+	require.Empty(t, w.jobsOfPastTasks(api.HistoryFilter{HostPart: "other"}))
+	require.Empty(t, w.jobsOfPastTasks(api.HistoryFilter{Agent: "host-"}), "programs name whole hosts")
 }
 
 func TestHistory_FindsTheTasksOfAWorkflow(t *testing.T) {
@@ -72,10 +73,11 @@ func TestAudit_ForgivesFilters(t *testing.T) {
 				if w.options.History != nil {
 					w.awaitHistory()
 				}
-				for _, query := range []string{"?actor=+ann", "?job=Hello", "?secret=Data"} {
+				for _, query := range []string{"?actor_part=+ann", "?job=Hello", "?secret=Data"} {
 					require.Len(t, w.auditLog(query, other), 1, query)
 					require.Empty(t, w.auditLog(query, outsider), query)
 				}
+				require.Empty(t, w.auditLog("?actor=Ann", other), "programs name whole actors")
 				require.Equal(t, "web/database", w.auditLog("?secret=data", other)[0].Object)
 			})
 		})
