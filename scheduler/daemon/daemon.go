@@ -389,7 +389,7 @@ func (p *process) run(ctx context.Context) error {
 	// Webhooks, the firehose and token uses stop before the engine, because they save their state through it.
 	components := []Component{
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
-		{"webhooks", p.webhooks.Run}, {"token uses", p.api.TokenUses().Run}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
+		{"webhooks", p.webhooks.Run}, {"token uses", p.api.TokenUses().Run}, {"usage", p.usage.Run},
 		{"attention", scanner.Run}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
 		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
 		{"sources", p.api.Sources().Run}, {"journal protection", p.protectJournal},
@@ -414,6 +414,7 @@ func (p *process) run(ctx context.Context) error {
 	} else {
 		components = append(components, api)
 	}
+	components = append(components, Component{"ui", p.ui.Run}) // stops first, or the API would wait for its streams
 	if p.history != nil { // stops last, so that it receives everything from the others
 		components = append([]Component{{"history", p.history.Run}}, components...)
 	}
