@@ -35,7 +35,10 @@ const seeAbove = "see above"
 var errorDetails = lazyregexp.New(`after [\d.]+[\d.hmµns]*|(?:GET https?://|connect to |gRPC )[^/ ]+:\d+`)
 
 // shownErrors remembers the errors that an output has explained or quoted. A nil value remembers none.
-type shownErrors struct{ texts []string }
+type shownErrors struct {
+	texts   []string
+	lastRow string // the error of the latest row, without its details
+}
 
 func (s *shownErrors) add(text string) {
 	if s != nil {
@@ -54,9 +57,15 @@ func (s *shownErrors) has(text string) bool {
 	})
 }
 
-// once returns an error the first time, and seeAbove later.
+// once returns the error of a row the first time, and seeAbove later, unless that would point at another error.
 func (s *shownErrors) once(text string) string {
-	if s.has(text) {
+	if s == nil || text == "" {
+		return text
+	}
+	row := errorDetails().ReplaceAllString(text, "…")
+	followsAnother := s.lastRow != "" && !strings.HasSuffix(s.lastRow, row) && !strings.HasSuffix(row, s.lastRow)
+	s.lastRow = row
+	if s.has(text) && !followsAnother {
 		return seeAbove
 	}
 	s.add(text)

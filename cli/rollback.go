@@ -117,7 +117,7 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	if p.To == 0 {
 		return exit.NotFoundf("%s has no deploy to return to: `perigee deploy list %[1]s` lists those for --to", job)
 	}
-	target, err := c.Deploy(ctx, job, p.To)
+	target, err := rollbackTarget(ctx, c, job, p.To)
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func confirmRollback(
 		return shown, nil // nothing will change, and the response says why
 	}
 	if number := cmp.Or(r.To, shown.job.RollbackTo); number != 0 {
-		shown.to, err = c.Deploy(ctx, job, number)
+		shown.to, err = rollbackTarget(ctx, c, job, number)
 		if err != nil {
 			return shown, err
 		}
@@ -174,6 +174,16 @@ func confirmRollback(
 		return shown, err
 	}
 	return shown, shown.checkSecrets(ctx, c)
+}
+
+// rollbackTarget returns a deploy that a job can return to.
+func rollbackTarget(ctx context.Context, c *client.Client, job string, number uint32) (*api.Deploy, error) {
+	d, err := c.Deploy(ctx, job, number)
+	if err == nil && d.Archived {
+		return nil, exit.NotFoundf("only the history still has deploy %d of %s: deploy its spec from a file instead",
+			number, job)
+	}
+	return d, err
 }
 
 // checkSecrets returns an error if the rollback would no longer use the versions of secrets that were shown.

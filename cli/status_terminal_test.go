@@ -233,7 +233,7 @@ func TestShownErrors_IgnoreOnlyTheAddressesOfChecks(t *testing.T) {
 	} {
 		require.Equal(t, text, shown.once(text))
 	}
-	require.Equal(t, seeAbove, shown.once("GET http://127.0.0.1:31001/ok: status 500"))
+	require.True(t, shown.has("GET http://127.0.0.1:31001/ok: status 500"))
 	require.Equal(t, seeAbove, shown.once("connect to 127.0.0.1:31001: connection refused"))
 }
 

@@ -165,7 +165,8 @@ func agentsRequest(agents []string, values url.Values) (api.AgentsRequest, error
 	if values.Get("batch") == "" {
 		return r, nil
 	}
-	if r.Batch, err = formInt(values, "batch"); err == nil && r.Batch == 0 { // the API would read it as all
+	r.Batch, err = formInt(values, "batch")
+	if err == nil && r.Batch == 0 { // the API would read it as all
 		err = fieldError{"batch", "enter at least 1, or leave it empty to drain all"}
 	}
 	return r, err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -104,13 +105,17 @@ func scaleAction() *action {
 			if err != nil {
 				return nil, err
 			}
-			hint := "Leave it empty to keep the number. Otherwise the old one returns after this time."
+			duration := durationField("for", "For", "The old number returns after this time. Without one, "+
+				"the new number is permanent.")
 			if j.Autoscaling != nil {
-				hint = "Autoscaling resumes after this time, by default an hour."
+				duration = durationField("for", "For", "Autoscaling resumes after this time, by default an hour.")
+			}
+			if timed := timedAction(j, api.TimedScale); timed != nil { // it stays temporary unless the user says so
+				duration.Value = api.Duration(max(timed.Until.Sub(v.ui.Now()).Round(time.Minute), time.Minute)).String()
 			}
 			return []field{
 				{Name: "instances", Label: "Instances", Type: "number", Required: true},
-				durationField("for", "For", hint),
+				duration,
 			}, nil
 		},
 		do: func(v *visit, in submission) (result, error) {

@@ -80,10 +80,12 @@ func setQuotaAction() *action {
 }
 
 func quotaRequest(values url.Values) (r api.QuotaRequest, err error) {
-	if r.Production, err = api.ParseAllowance(values.Get("production")); err != nil {
+	r.Production, err = api.ParseAllowance(values.Get("production"))
+	if err != nil {
 		return r, fieldError{"production", err.Error()}
 	}
-	if r.Other, err = api.ParseAllowance(values.Get("other")); err != nil {
+	r.Other, err = api.ParseAllowance(values.Get("other"))
+	if err != nil {
 		return r, fieldError{"other", err.Error()}
 	}
 	r.Weight, err = strconv.ParseFloat(strings.TrimSpace(values.Get("weight")), 64)

@@ -98,6 +98,9 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if to.Archived {
+		return nil, fieldError{"to", "only the history still has this deploy: deploy its spec from a file instead"}
+	}
 	undoesRollout := j.LatestDeploy != nil && j.LatestDeploy.Rollout != nil && j.LatestDeploy.Rollout.Back == number
 	if d := deployInProgress(j); d != nil && !undoesRollout && !isChecked(form, "replace") {
 		return nil, fmt.Errorf("deploy %d is in progress: wait for it, or choose to supersede it", d.Number)

@@ -53,6 +53,9 @@ func runFacts(r *api.Run) []fact {
 	if r.Interval != nil {
 		facts = append(facts, fact{"For", r.Interval.Label()})
 	}
+	if r.Rerun != nil {
+		facts = append(facts, fact{"Repeated as", r.Rerun.ID})
+	}
 	return append(facts, fact{"Requested by", r.RequestedBy}, fact{"Ended", factIf(r.EndedAt != nil, r.State)})
 }
 
@@ -72,21 +75,21 @@ func (v *visit) skipTeardownsFields() ([]field, error) {
 	return []field{skip}, err
 }
 
-// runGroupBasis returns the basis of an action on the group in the query. factsOf gets the group's counts.
-func runGroupBasis(factsOf func(api.RunCounts) []fact) func(*visit, url.Values) (subject, error) {
+// runGroupBasis returns the basis of an action on the group in the query.
+func runGroupBasis(factsOf func(*api.RunGroup) []fact) func(*visit, url.Values) (subject, error) {
 	return func(v *visit, _ url.Values) (subject, error) {
 		g, err := v.RunGroup(v.ctx(), v.job(), v.query("group"))
 		if err != nil {
 			return subject{}, err
 		}
-		return subject{Name: "group " + g.Group + " of " + g.Job, Facts: factsOf(g.Runs)}, nil
+		return subject{Name: "group " + g.Group + " of " + g.Job, Facts: factsOf(g)}, nil
 	}
 }
 
 func cancelRunsAction() *action {
 	return &action{name: "cancel-runs", operation: "cancel-runs", label: "Cancel runs", danger: true,
 		explain: "Stops the tasks of all unfinished runs in the group, and retries nothing.",
-		basis:   runGroupBasis(func(n api.RunCounts) []fact { return []fact{{"Runs", fmt.Sprint(n.Total)}} }),
+		basis:   runGroupBasis(func(g *api.RunGroup) []fact { return []fact{{"Runs", fmt.Sprint(g.Runs.Total)}} }),
 		do: func(v *visit, in submission) (result, error) {
 			w, err := v.CancelRuns(v.ctx(), v.job(), api.CancelRuns{Group: v.query("group")}, in.options())
 			if err != nil {
@@ -102,8 +105,13 @@ func (v *visit) groupPath() string { return runGroupPath(v.job(), v.query("group
 func rerunGroupAction() *action {
 	return &action{name: "rerun", operation: "rerun-group", label: "Repeat failures",
 		explain: "Starts a new run for each run in the group that failed or was cancelled.",
-		basis: runGroupBasis(func(n api.RunCounts) []fact {
-			return []fact{{"Failed", fmt.Sprint(n.Failed)}, {"Cancelled", fmt.Sprint(n.Cancelled)}}
+		basis: runGroupBasis(func(g *api.RunGroup) []fact {
+			facts := []fact{{"Failed", fmt.Sprint(g.Runs.Failed)}, {"Cancelled", fmt.Sprint(g.Runs.Cancelled)},
+				{"Ended", factTime(g.EndedAt)}}
+			if len(g.Failures) > 0 { // after a colleague's rerun, as many may have failed again
+				facts = append(facts, fact{"First failure", g.Failures[0].ID})
+			}
+			return facts
 		}),
 		fields: (*visit).rerunGroupFields, do: (*visit).rerunGroup}
 }

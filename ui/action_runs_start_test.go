@@ -53,6 +53,7 @@ func TestRunAgain_ChangesNoValueUnasked(t *testing.T) {
 	refusal := b.submit(form, values).text
 	require.Contains(t, refusal, "is already being repeated by run "+rerun.ID)
 	require.Contains(t, refusal, `name="again"`)
+	require.NotContains(t, refusal, "--again")
 	values.Set("again", "yes")
 	b.submit(form, values)
 	require.NotEqual(t, rerun.ID, newest().ID)

@@ -101,7 +101,12 @@ func rerunAction() *action {
 			if err != nil {
 				return nil, err
 			}
-			return append(describeRerunTargets(r.Runs, plan.Items), describeRerunPlans(plan.Items)...), nil
+			lines := append(describeRerunTargets(r.Runs, plan.Items), describeRerunPlans(plan.Items)...)
+			if n := len(v.r.URL.Query()["run"]) - len(r.Runs); n > 0 {
+				lines = append(lines, "Left out: "+english.Plural(n, "run that has", "runs that have")+
+					" succeeded. Choose a task, or all tasks, to repeat those too.")
+			}
+			return lines, nil
 		},
 		do: func(v *visit, in submission) (result, error) {
 			r, err := v.rerunRequest(in.Values)

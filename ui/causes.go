@@ -12,7 +12,10 @@ import (
 
 // causes has the causes that a page has shown so far, so that it shows each once. Its template adds to them from top to
 // bottom. A repetition is folded away and not dropped, since it may differ in its details.
-type causes struct{ shown []string }
+type causes struct {
+	shown   []string
+	lastRow string // the cause of the latest row
+}
 
 // runTime matches the part of a message in which the crashes of a crash loop differ.
 var runTime = lazyregexp.New(` after [0-9][0-9.hmsµn]*`)
@@ -83,7 +86,10 @@ func (c *causes) OnceOfDeploy(d *api.Deploy) template.HTML {
 }
 
 func (c *causes) show(cause string, text template.HTML) template.HTML {
-	if c.IsShown(cause) {
+	row := causeIn(cause)
+	followsAnother := c.lastRow != "" && !quotes(c.lastRow, row) && !quotes(row, c.lastRow)
+	c.lastRow = cmp.Or(row, c.lastRow)
+	if c.IsShown(cause) && !followsAnother { // "above" would be that one
 		return `<details class="repeat"><summary>See above</summary>` + text + `</details>`
 	}
 	c.add(cause)

@@ -154,7 +154,8 @@ func (p *editPage) submit(v *visit) (*acceptance, error) {
 }
 
 func (p *editPage) loadPlan(v *visit, request *api.DeployRequest) (err error) {
-	if p.Plan, err = v.Plan(v.ctx(), request); err != nil {
+	p.Plan, err = v.Plan(v.ctx(), request)
+	if err != nil {
 		return err
 	}
 	p.Plan.Changes = withJSONValues(p.Plan.Changes)

@@ -86,7 +86,8 @@ func (f *form) loadSubject(v *visit, values url.Values) (err error) {
 	if f.action.basis == nil {
 		return nil
 	}
-	if f.Subject, err = f.action.basis(v, values); err != nil {
+	f.Subject, err = f.action.basis(v, values)
+	if err != nil {
 		return err
 	}
 	s := &f.Subject
@@ -116,7 +117,8 @@ func (f *form) loadPreview(v *visit) (err error) {
 		return nil
 	}
 	values := f.values()
-	if f.Preview, err = f.preview(v, values); err != nil {
+	f.Preview, err = f.preview(v, values)
+	if err != nil {
 		return err
 	}
 	for _, input := range f.Fields {

@@ -35,7 +35,7 @@ func (f *form) showError(err error) {
 	case ok && len(p.Errors) > 0:
 		f.showInvalidInput(p.Errors)
 	default:
-		f.Error = sentence(err.Error())
+		f.Error = sentence(withoutFlags(err.Error()))
 	}
 }
 
@@ -50,6 +50,7 @@ func (f *form) showInvalidInput(problems []api.ProblemField) {
 	var others []string
 	for _, p := range problems {
 		segments := locationSegments(p.Location)
+		p.Message = withoutFlags(p.Message)
 		i := slices.IndexFunc(f.Fields, func(input field) bool { return input.isAt(segments) })
 		if i < 0 {
 			others = append(others, sentence(nounAt(segments)+p.Message))
@@ -73,6 +74,17 @@ func (f *form) field(name string) *field {
 		return &f.Fields[i]
 	}
 	return nil
+}
+
+// flagAdvice matches the last clause of a message if it names a flag without its command, such as ": use --again".
+var flagAdvice = lazyregexp.New(`[:;] [^:;]* --[a-z][^:;]*$`)
+
+// withoutFlags drops advice for the command line, for which a form has its own fields.
+func withoutFlags(message string) string {
+	if advice := flagAdvice().FindString(message); !strings.Contains(advice, "perigee ") {
+		return strings.TrimSuffix(message, advice)
+	}
+	return message
 }
 
 var listIndex = lazyregexp.New(`\[\d+\]`)

@@ -187,6 +187,19 @@ func TestPause_KeepsItsReasonWithAnotherEnd(t *testing.T) {
 	require.Greater(t, time.Until(j.Timed[0].Until), 2*time.Hour)
 }
 
+func TestScale_StaysTemporaryUnlessEdited(t *testing.T) {
+	t.Parallel()
+	s, c := newSiteWithPendingJob(t, 0)
+	_, err := c.ScaleJobFor(t.Context(), pendingJob, 3, time.Hour, client.WriteOptions{})
+	require.NoError(t, err)
+	scaled := s.browse().submit("/ui/jobs/"+pendingJob+"/do/scale", url.Values{"instances": {"4"}})
+	require.Contains(t, scaled.text, "from 3 to 4")
+	j, err := c.Job(t.Context(), pendingJob)
+	require.NoError(t, err)
+	require.Len(t, j.Timed, 1)
+	require.Equal(t, "scale to 0", j.Timed[0].Revert)
+}
+
 func TestRollback_AsksBeforeItSupersedesADeploy(t *testing.T) {
 	t.Parallel()
 	s, c := newOpenSite(t)

@@ -21,8 +21,8 @@ func TestProse_ShowsOnlyNamesAsCode(t *testing.T) {
 func TestCauses_FoldOnlyRepetitions(t *testing.T) {
 	c := &causes{}
 	require.EqualValues(t, "exited with status 137", c.Once("exited with status 137"))
-	require.EqualValues(t, "exited with status 1", c.Once("exited with status 1"))
 	require.Contains(t, c.Once("exited with status 137"), "See above")
+	require.EqualValues(t, "exited with status 1", c.Once("exited with status 1"))
 }
 
 func TestJobPage_CountsInstancesOnceDuringADeploy(t *testing.T) {

@@ -98,7 +98,9 @@ func (s *Server) addRoutes() {
 	}
 	s.router.HandleFunc("/ui/sign-out", s.signOut).Methods(http.MethodPost)
 	s.router.HandleFunc("/ui/theme", s.setTheme).Methods(http.MethodPost)
-	s.router.Handle("/ui/", http.RedirectHandler("/ui", http.StatusMovedPermanently))
+	s.router.HandleFunc("/ui/", func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, strings.TrimSuffix("/ui?"+r.URL.RawQuery, "?"), http.StatusMovedPermanently)
+	})
 	s.addAllActions() // before the pages, whose routes may match the path of an action
 	s.addNowPages()
 	s.addJobPages()

@@ -157,8 +157,12 @@ func sentence(text string) string {
 	if text == "" {
 		return ""
 	}
+	text = strings.TrimSuffix(text, ".") + "."
+	if word, _, _ := strings.Cut(text, " "); strings.Contains(word, "/") { // the name of a job
+		return text
+	}
 	first, size := utf8.DecodeRuneInString(text)
-	return string(unicode.ToUpper(first)) + strings.TrimSuffix(text[size:], ".") + "."
+	return string(unicode.ToUpper(first)) + text[size:]
 }
 
 // PathWith returns the current page's address with one query parameter changed, or removed if value is "".

@@ -17,7 +17,7 @@ const maxSearchedJobs = 10
 
 // addPastMatches puts the tasks and run groups first that only history has. Its index knows only whole names, so one
 // word must be such a name, and the others parts of the job.
-func (s clusterHandlers) addPastMatches(
+func (s *handlerDeps) addPastMatches(
 	ctx context.Context, v *engine.View, words []string, limit int, out *api.SearchResults,
 ) {
 	if s.History == nil {
@@ -46,7 +46,7 @@ func (s clusterHandlers) addPastMatches(
 }
 
 // findPast returns the task and the run groups with a name that have left the live state.
-func (s clusterHandlers) findPast(
+func (s *handlerDeps) findPast(
 	ctx context.Context, v *engine.View, name string, isWanted func(job string) bool,
 ) (found []api.SearchResult, err error) {
 	task, err := s.History.FindTask(ctx, strings.ToLower(name))
