@@ -45,11 +45,11 @@ type ImpactCount struct {
 	Production int         `json:"production"` // how many of them are jobs in a production stage
 }
 
-// Label returns the level in words that can follow the total.
+// Label returns the level in words that can follow the total, which counts jobs and not their runs or changes.
 func (c ImpactCount) Label() string {
 	isNoun := c.Level == ImpactFailedChange || c.Level == ImpactFailedRun
-	if isNoun && c.Total != 1 {
-		return c.Level.Label() + "s"
+	if isNoun {
+		return "with a " + c.Level.Label()
 	}
 	return c.Level.Label()
 }

@@ -47,7 +47,7 @@ func testStatusShowsAFailedGroupWithItsJob(t *testing.T) {
 		w.jobFile("api", service+"env: {V: '2'}\n"))
 	require.Equal(t, exit.RolledBack, r.code, r.stderr)
 	text := w.must("status")
-	require.True(t, strings.HasPrefix(text, "1 failed change\n"), text)
+	require.True(t, strings.HasPrefix(text, "1 with a failed change\n"), text)
 	require.NotContains(t, text, "\ndeploy group")
 	require.Equal(t, 1, strings.Count(text, "$ perigee"), text)
 }

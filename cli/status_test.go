@@ -47,7 +47,7 @@ repository ops  failed change
 and 1 more`, out)
 	}
 	_, out, _ := r.run("status")
-	require.Regexp(t, `^1 down \(1 in production\), 2 failed changes\n`, out)
+	require.Regexp(t, `^1 down \(1 in production\), 2 with a failed change\n`, out)
 }
 
 func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {

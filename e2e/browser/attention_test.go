@@ -54,7 +54,7 @@ sidecars: [{name: shipper, command: exit 1}]
 
 	w.Await(shop, "the degraded service comes before the failed build", func() bool {
 		b.Open("/ui")
-		order := `(?s)1 degraded.*1 failed run.*Sidecar shipper.*` + regexp.QuoteMeta(buildCause)
+		order := `(?s)1 degraded.*1 with a failed run.*Sidecar shipper.*` + regexp.QuoteMeta(buildCause)
 		return regexp.MustCompile(order).MatchString(b.Text())
 	})
 

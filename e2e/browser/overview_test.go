@@ -31,7 +31,7 @@ func TestUI_LeadsFromACountToTheFailedRun(t *testing.T) {
 
 	w.Must("run", bake, "--param", "code=0", "--wait")
 	w.CLI("run", bake, "--param", "code=1", "--wait")
-	require.NotContains(t, b.AwaitText("1 failed run"), foreign, "the page has updated itself, with its filter")
+	require.NotContains(t, b.AwaitText("1 with a failed run"), foreign, "the page has updated itself, with its filter")
 
 	b.Do("follow the count", chromedp.Click(".counts a"))
 	list := b.AwaitText("Instances or runs")
