@@ -68,7 +68,9 @@ func (ts *tasks) noteUnready(t *task) {
 	if t.rec.Ready && !isFlapping {
 		rec := ts.editTask(t)
 		rec.UnreadyAt = ts.now
-		rec.AbsentAt = ts.absent[rec.Agent].Since
+		if absentAt := ts.absent[rec.Agent].Since; absentAt != rec.Waits.GetAbsentAt() {
+			rec.EditWaits().AbsentAt = absentAt
+		}
 	}
 	if t.rec.Ready {
 		ts.recheckReadiness(t.job.slot(t.rec.Instance))

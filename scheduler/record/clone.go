@@ -34,7 +34,7 @@ func (t *Task) Copy() *Task {
 		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,
 		Waits:  t.Waits,
 		Exited: t.Exited, Outcome: t.Outcome, PeakMemory: t.PeakMemory, SharedMemory: t.SharedMemory,
-		UnreadyAt: t.UnreadyAt, AbsentAt: t.AbsentAt, Restarts: t.Restarts,
+		UnreadyAt: t.UnreadyAt, Restarts: t.Restarts,
 		Fault: t.Fault, Retry: t.Retry,
 		ExecutorVersion: t.ExecutorVersion,
 	}

@@ -3629,9 +3629,7 @@ type Task struct {
 	ReadyAt    int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
 	EndedAt    int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
 	// When its instance last stopped serving, or began to crash-loop. A replacement inherits it; see UnreadySince.
-	UnreadyAt int64 `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
-	// When its agent had lost contact, if it had at unready_at. It only dates the outage for people.
-	AbsentAt         int64   `protobuf:"varint,221,opt,name=absent_at,proto3" json:"absent_at,omitempty"`
+	UnreadyAt        int64   `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
 	Restarts         uint32  `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
 	QuickFailures    uint32  `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
 	ExitCode         int32   `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
@@ -3881,13 +3879,6 @@ func (x *Task) GetEndedAt() int64 {
 func (x *Task) GetUnreadyAt() int64 {
 	if x != nil {
 		return x.UnreadyAt
-	}
-	return 0
-}
-
-func (x *Task) GetAbsentAt() int64 {
-	if x != nil {
-		return x.AbsentAt
 	}
 	return 0
 }
@@ -5036,8 +5027,10 @@ type TaskWaits struct {
 	Secrets             string     `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // see api.Report.SecretsProblem
 	ProvenAt            int64      `protobuf:"varint,230,opt,name=proven_at,proto3" json:"proven_at,omitempty"`                       // when Task.proven was last set
 	Credentials         bool       `protobuf:"varint,260,opt,name=credentials,proto3" json:"credentials,omitempty"`                   // see Task.AwaitsCredentials
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// When its agent had lost contact, if it had at Task.unready_at. It only dates the outage for people.
+	AbsentAt      int64 `protobuf:"varint,221,opt,name=absent_at,proto3" json:"absent_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskWaits) Reset() {
@@ -5138,6 +5131,13 @@ func (x *TaskWaits) GetCredentials() bool {
 		return x.Credentials
 	}
 	return false
+}
+
+func (x *TaskWaits) GetAbsentAt() int64 {
+	if x != nil {
+		return x.AbsentAt
+	}
+	return 0
 }
 
 // Probation counts the crashes of a task's sidecars that a deploy holds against it.
@@ -5569,7 +5569,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xaf\x1b\n" +
+	"signatures\"\x90\x1b\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5598,8 +5598,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bended_at\x18\x13 \x01(\x03R\bended_at\x12\x1f\n" +
 	"\n" +
 	"unready_at\x18\xa0\x01 \x01(\x03R\n" +
-	"unready_at\x12\x1d\n" +
-	"\tabsent_at\x18\xdd\x01 \x01(\x03R\tabsent_at\x12\x1b\n" +
+	"unready_at\x12\x1b\n" +
 	"\brestarts\x18\xa1\x01 \x01(\rR\brestarts\x12&\n" +
 	"\x0equick_failures\x18\v \x01(\rR\x0equick_failures\x12\x1c\n" +
 	"\texit_code\x18  \x01(\x05R\texit_code\x12\x1c\n" +
@@ -5751,7 +5750,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\x9b\x03\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xba\x03\n" +
 	"\tTaskWaits\x12 \n" +
 	"\vwas_serving\x18d \x01(\bR\vwas_serving\x122\n" +
 	"\x14unconfirmed_endpoint\x18e \x01(\bR\x14unconfirmed_endpoint\x12$\n" +
@@ -5766,7 +5765,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0eoptional_drain\x18\x04 \x01(\x03R\x0eoptional_drain\x12\x18\n" +
 	"\asecrets\x18x \x01(\tR\asecrets\x12\x1d\n" +
 	"\tproven_at\x18\xe6\x01 \x01(\x03R\tproven_at\x12!\n" +
-	"\vcredentials\x18\x84\x02 \x01(\bR\vcredentialsB\r\n" +
+	"\vcredentials\x18\x84\x02 \x01(\bR\vcredentials\x12\x1d\n" +
+	"\tabsent_at\x18\xdd\x01 \x01(\x03R\tabsent_atB\r\n" +
 	"\v_kill_grace\"\xa2\x01\n" +
 	"\tProbation\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12C\n" +

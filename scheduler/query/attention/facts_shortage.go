@@ -46,8 +46,8 @@ func shortageOf(d *service.Description, absent service.AbsentAgents) (out shorta
 // when its agent lost contact.
 func outageStart(in service.Instance, unreadyAt int64) int64 {
 	for _, t := range in.Tasks {
-		if t.UnreadyAt == unreadyAt && t.AbsentAt != 0 {
-			return t.AbsentAt
+		if t.UnreadyAt == unreadyAt && t.Waits.GetAbsentAt() != 0 {
+			return t.Waits.AbsentAt
 		}
 	}
 	return unreadyAt
