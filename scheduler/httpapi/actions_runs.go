@@ -177,6 +177,7 @@ func tasksByName(tasks []*flow.Task) map[string]*flow.Task {
 type continuation struct {
 	request rerun.Workflow
 	earlier map[string]*flow.Task
+	actor   string // a result counts as a mark by having an author
 }
 
 func (f *runActionFinder) continuationOf(last *record.Run) continuation {
@@ -188,7 +189,7 @@ func (f *runActionFinder) continuationOf(last *record.Run) continuation {
 		return continuation{}
 	}
 	request.AfterCleanup = api.AfterCleanupKeep // the user makes that choice with the request
-	return continuation{request: request, earlier: tasksByName(request.Tasks)}
+	return continuation{request: request, earlier: tasksByName(request.Tasks), actor: f.caller.actor("")}
 }
 
 // canRerun reports whether a rerun acts: from some tasks, or without any, of the failures.
@@ -207,7 +208,7 @@ func (c continuation) canMark(task string) bool {
 	if t := c.earlier[task]; t != nil && t.State == flow.Succeeded {
 		return false
 	}
-	c.request.Mark = &record.ResolvedTask{Task: task, State: record.RunState_RUN_STATE_SUCCEEDED}
+	c.request.Mark = &record.ResolvedTask{Task: task, State: record.RunState_RUN_STATE_SUCCEEDED, By: c.actor}
 	return c.isAccepted()
 }
 

@@ -72,6 +72,16 @@ const (
 // repetitions has the tasks that a rerun repeats because their results are out of date, or gone.
 type repetitions map[*flow.Node]repetition
 
+// add adds repetitions, and reports whether any goes further than before. Since r only grows, planning ends.
+func (r repetitions) add(more repetitions) (hasGrown bool) {
+	for n, extent := range more {
+		if extent > r[n] {
+			r[n], hasGrown = extent, true
+		}
+	}
+	return hasGrown
+}
+
 func newPlanner(w Workflow) *planner {
 	p := &planner{Workflow: w, earlier: map[string]*flow.Task{}, results: map[string]*record.ResolvedTask{},
 		inputs: map[string]*record.Inputs{}}
@@ -111,7 +121,9 @@ func (p *planner) resolvedTasks() ([]*record.ResolvedTask, error) {
 		if len(more) == 0 {
 			return kept, p.checkTeardownValues(kept)
 		}
-		maps.Copy(needed, more)
+		if !needed.add(more) {
+			return nil, fmt.Errorf("needs new results of %s, but cannot repeat that: start a new run", listTasks(more))
+		}
 	}
 }
 

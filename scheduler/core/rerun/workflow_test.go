@@ -52,3 +52,30 @@ func TestPlan_KeepsOnlyUsedValuesIfAllAreTooLarge(t *testing.T) {
 	require.Zero(t, flow.CountKept(taking("trace").Node("load"), run.Settled[0].Kept),
 		"a definition that takes a dropped value repeats the items")
 }
+
+// A result without an author is no mark, so its changed inputs ask for a repetition that the request rules out.
+func TestPlan_EndsIfARepetitionIsImpossible(t *testing.T) {
+	t.Parallel()
+	graphWith := func(parameters map[string]api.Input) *flow.Graph {
+		return flow.NewGraph(&api.Spec{Tasks: map[string]*api.WorkflowTask{
+			"load": {Each: &api.Each{Items: []string{"a", "b"}}, Parameters: parameters}}})
+	}
+	runs := map[string][]*record.Run{"load": {
+		{State: record.RunState_RUN_STATE_SUCCEEDED, Parent: &record.Parent{Task: "load", Item: 1}},
+		{State: record.RunState_RUN_STATE_FAILED, Parent: &record.Parent{Task: "load", Item: 2}},
+	}}
+	graph := graphWith(nil)
+	earlier := migrate.WorkflowRun(graph, &record.Run{State: record.RunState_RUN_STATE_FAILED, StartedAt: 1}, runs)
+	request := Workflow{
+		Earlier: earlier,
+		Graph:   graphWith(map[string]api.Input{"currency": {Value: "eur"}}),
+		Tasks:   graph.Progress(time.UTC, earlier, runs),
+		Mark:    &record.ResolvedTask{Task: "load", State: record.RunState_RUN_STATE_SUCCEEDED},
+	}
+	_, _, err := request.Plan()
+	require.EqualError(t, err, "needs new results of load, but cannot repeat that: start a new run")
+
+	request.Mark.By = "ann"
+	_, _, err = request.Plan()
+	require.NoError(t, err)
+}
