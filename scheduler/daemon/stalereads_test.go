@@ -154,8 +154,8 @@ func TestLaggingStandby_ShowsTheResultOfAnAction(t *testing.T) {
 		basis := regexp.MustCompile(`name="based_on" value="([^"]+)"`).FindStringSubmatch(read(browser.Get(resume)))
 		require.NotNil(t, basis)
 		result := read(browser.PostForm(resume, url.Values{"based_on": {basis[1]}}))
-		require.Contains(t, result, page+"/do/pause")
-		require.NotContains(t, result, page+"/do/resume")
+		require.Contains(t, result, `href="`+page+"/do/pause")
+		require.NotContains(t, result, `href="`+page+"/do/resume")
 	})
 }
 

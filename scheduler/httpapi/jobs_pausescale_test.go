@@ -34,7 +34,7 @@ func testTimed_ActionsAreReportedAndRevert(t *testing.T) {
 	require.True(t, job.SkipHealth)
 	require.Len(t, job.Timed, 3)
 	for i, want := range []api.TimedAction{
-		{Action: api.TimedScale, Revert: "scale to 2", By: "tester"},
+		{Action: api.TimedScale, Revert: "scale to 2", By: "tester", Instances: new(2)},
 		{Action: api.TimedSkipHealth, Revert: "heed health checks again", By: "tester"},
 		{Action: api.TimedPause, Revert: "resume", By: "tester"},
 	} {

@@ -19,7 +19,7 @@ func testParameters_AreReadOrNamed(t *testing.T) {
 		"/v1/jobs?limit=1&limit=2": "query.limit: is given twice",
 		"/v1/jobs?limt=1":          `query.limt: unknown query parameter: did you mean "limit"?`,
 		"/v1/jobs?q=1": "query.q: unknown query parameter: this route takes min_index, limit, " +
-			"cursor, team, stage, name, kind, state, status, workflow, label",
+			"cursor, team, stage, name, match, kind, state, status, workflow, label",
 		"/v1/scheduler?q=1":               "query.q: unknown query parameter",
 		"/v1/jobs?limit=5000":             "query.limit: is 5000: it must be at most 1000",
 		"/v1/tasks?job=web":               `query.job: "web" is not a job pattern: write it as team/stage/name, where each part may contain *: web/*/*`,
