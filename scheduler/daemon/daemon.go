@@ -415,7 +415,7 @@ func (p *process) run(ctx context.Context) error {
 		components = append(components, api)
 	}
 	components = append(components, Component{"ui", p.ui.Run}) // stops first, or the API would wait for its streams
-	if p.history != nil { // stops last, so that it receives everything from the others
+	if p.history != nil {                                      // stops last, so that it receives everything from the others
 		components = append([]Component{{"history", p.history.Run}}, components...)
 	}
 	return RunComponents(ctx, components)
