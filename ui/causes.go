@@ -89,9 +89,13 @@ func (c *causes) show(cause string, text template.HTML) template.HTML {
 	row := causeIn(cause)
 	followsAnother := c.lastRow != "" && !quotes(c.lastRow, row) && !quotes(row, c.lastRow)
 	c.lastRow = cmp.Or(row, c.lastRow)
-	if c.IsShown(cause) && !followsAnother { // "above" would be that one
-		return `<details class="repeat"><summary>See above</summary>` + text + `</details>`
+	if !c.IsShown(cause) {
+		c.add(cause)
+		return text
 	}
-	c.add(cause)
-	return text
+	summary := template.HTML("See above")
+	if followsAnother { // "above" would be that one
+		summary = "An earlier cause"
+	}
+	return `<details class="repeat"><summary>` + summary + `</summary>` + text + `</details>`
 }

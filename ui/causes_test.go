@@ -11,9 +11,12 @@ func TestCauses_NeverPointAtAnotherCause(t *testing.T) {
 	t.Parallel()
 	c := &causes{}
 	c.add("exited with status 4")
-	var folded []bool
+	var rows []string
 	for _, status := range []string{"4", "2", "2", "3", "2"} {
-		folded = append(folded, strings.Contains(string(c.Once("exited with status "+status)), "See above"))
+		row := strings.TrimPrefix(string(c.Once("exited with status "+status)), `<details class="repeat"><summary>`)
+		visible, _, _ := strings.Cut(row, "</summary>")
+		rows = append(rows, visible)
 	}
-	require.Equal(t, []bool{true, false, true, false, false}, folded)
+	require.Equal(t,
+		[]string{"See above", "exited with status 2", "See above", "exited with status 3", "An earlier cause"}, rows)
 }

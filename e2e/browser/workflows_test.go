@@ -62,10 +62,8 @@ tasks:
 	w.Await(job, "it succeeds", func() bool { return latestRun(w, job).State == "succeeded" })
 
 	b.Open("/ui/jobs/" + job + "/runs/" + first.ID)
-	b.Click("Mark as succeeded")
-	b.Do("mark", chromedp.Click("dialog button"))
-	b.AwaitText("Nothing changed: load had already succeeded") // a mark applies to the latest rerun
-	b.AwaitText("repeats " + first.ID)
+	repeated := b.AwaitText("The run that counts is " + latestRun(w, job).ID)
+	require.NotContains(t, repeated, "Mark as succeeded", "load has succeeded in the rerun")
 	b.Open("/ui/jobs/" + job)
 	require.Equal(t, 1, b.Count(".matrix .whole td a"), "a run and its rerun share a column")
 	require.Equal(t, 1, b.Count(`.matrix td a.good[title^="load"]`), "the rerun counts")
