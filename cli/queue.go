@@ -130,7 +130,9 @@ may be switched off.`,
 				for _, g := range idle.Items {
 					a.println(g.Host)
 				}
-				a.noteExtent(extent)
+				if !cmd.Flags().Changed("limit") { // a script that asks for one name gets nothing else
+					a.noteExtent(extent)
+				}
 				return nil
 			}
 			return a.showPart(idle, extent, func() {
