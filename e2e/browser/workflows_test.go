@@ -121,9 +121,8 @@ tasks:
 		chromedp.Evaluate[chromedp.Void](fmt.Sprintf(choose, 2, true)))
 	require.Equal(t, 3, b.Count(".matrix input:checked"))
 	b.Click("Run again")
-	b.AwaitText("Runs again in 3 runs: count, mail.") // all have succeeded
-	b.Do("choose a task", chromedp.SetValue("main [name=from]", "mail"))
-	b.Click("Show what would run")
+	b.AwaitText("Runs again in 3 runs: count, mail.")                    // all have succeeded
+	b.Do("choose a task", chromedp.SetValue("main [name=from]", "mail")) // a choice shows its preview by itself
 	b.AwaitText("Runs again in 3 runs: mail. Keeps the results of count.")
 	b.Do("run again", chromedp.Click("main button.primary"))
 	b.AwaitText("Started 3 runs.")
