@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/httpretry"
+	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 )
 
@@ -78,4 +79,42 @@ func TestFollowEndpoints_LeavesADeadSchedulerWithin5s(t *testing.T) {
 		}
 		require.Less(t, time.Since(began), 5*time.Second)
 	})
+}
+
+// The second connection reaches the dead scheduler too, as it does until a load balancer has noticed.
+func TestEndpointStreams_DoNotWaitForADeadSchedulerTwice(t *testing.T) {
+	for name, example := range map[string]struct {
+		delays   []time.Duration // of the header, for each connection
+		answered time.Duration
+	}{
+		"a dead scheduler": {[]time.Duration{time.Hour, 0}, 2 * time.Second},
+		"a slow scheduler": {[]time.Duration{10 * time.Second, 10 * time.Second, 10 * time.Second}, 14 * time.Second},
+	} {
+		bubble.RunSubtest(t, name, func(t *testing.T) {
+			var connections atomic.Int32
+			server := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				delay := example.delays[int(connections.Add(1)-1)%len(example.delays)]
+				if retry.Sleep(r.Context(), delay) == nil {
+					fmt.Fprint(w, emptyState)
+				}
+			}))
+			t.Cleanup(server.Close)
+			c, err := client.New(server.URL)
+			require.NoError(t, err)
+			requireAnswer := func(began time.Time, err error) {
+				require.NoError(t, err)
+				require.InDelta(t, example.answered, time.Since(began), float64(time.Second/2))
+			}
+			began := time.Now()
+			for _, err := range c.ServiceChanges(t.Context(), nil, nil) {
+				requireAnswer(began, err)
+				break
+			}
+			began = time.Now()
+			for _, err := range c.FollowEndpoints(t.Context(), "web/prod/site") {
+				requireAnswer(began, err)
+				break
+			}
+		})
+	}
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -13,7 +14,7 @@ const responseTimeout = 70 * time.Second
 
 // do sends req, which was built from r, with time limits. It retries reads.
 func (c *Client) do(req *http.Request, r request) (*http.Response, error) {
-	limits := httpretry.Limits{Header: r.serverWait(), Body: responseTimeout}
+	limits := httpretry.Limits{Header: r.serverWait(), Body: responseTimeout, IsUrgent: r.feedsRouter()}
 	if r.mayBeQuiet {
 		limits.Body = 0
 	}
@@ -33,3 +34,6 @@ func (r request) serverWait() time.Duration {
 	recording, _ := time.ParseDuration(r.query.Get("seconds") + "s") // 0 if absent
 	return max(0, recording)
 }
+
+// feedsRouter reports whether a request opens a stream of endpoints, whose header comes with the first heartbeat.
+func (r request) feedsRouter() bool { return strings.HasSuffix(r.path, endpointsWatchPath) }

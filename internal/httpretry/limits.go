@@ -19,6 +19,8 @@ var errNoResponse = errors.New("no response")
 type Limits struct {
 	Header time.Duration // until the header of the response
 	Body   time.Duration // for each read of its body; 0 means no limit
+	// IsUrgent makes Read give up its first attempts early, for a response whose header comes at once.
+	IsUrgent bool
 }
 
 // pingTimeout is how long a connection may be silent before a ping, and after it.

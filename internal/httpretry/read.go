@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,12 +22,18 @@ var (
 	// headerTimeouts apply in turn, as attempts time out. A scheduler waits 10 s for an agent or the history, and 20 s
 	// for a store of outputs.
 	headerTimeouts = []time.Duration{12 * time.Second, 12 * time.Second, 30 * time.Second}
+	// urgentTimeouts precede them. A router that has left a dead scheduler may be sent back to it by a load balancer, or
+	// by its own list of addresses, and must have found another before a stopping task has drained.
+	urgentTimeouts = []time.Duration{2 * time.Second, 2 * time.Second}
 )
 
 // Read sends a request without a body, and retries it after a 503, a broken connection or a timeout. limits.Header is
 // only the time for which the request asks the server to wait. Read returns the result of the last attempt.
 func Read(c *http.Client, r *http.Request, limits Limits) (*http.Response, error) {
 	timeouts := headerTimeouts
+	if limits.IsUrgent {
+		timeouts = slices.Concat(urgentTimeouts, timeouts)
+	}
 	for attempt := 1; ; attempt++ {
 		resp, err := Once(c, r, Limits{Header: limits.Header + timeouts[0], Body: limits.Body})
 		if errors.Is(err, errNoResponse) {
