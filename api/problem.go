@@ -13,6 +13,12 @@ const ProblemNoRoute = "urn:perigee:no-route"
 // ProblemKeyReused is the type of a Problem about an idempotency key that another request has used.
 const ProblemKeyReused = "urn:perigee:idempotency-key-reused"
 
+// ProblemHistoryUnavailable is the type of a Problem about a history that cannot be read now.
+const ProblemHistoryUnavailable = "urn:perigee:history-unavailable"
+
+// ProblemNoHistory is the type of a Problem about a scheduler that keeps no history.
+const ProblemNoHistory = "urn:perigee:no-history"
+
 // Problem is an error, as RFC 9457 problem details.
 type Problem struct {
 	// Machine-readable kind of the problem: urn:perigee: and a word; absent when the status is sufficient.

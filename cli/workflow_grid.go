@@ -34,20 +34,15 @@ for each task. An older date is shown too if its run needs attention.
 	return c
 }
 
-// minGridExamined is how many runs a grid reads at least, since a date may have several.
-const minGridExamined = 100
-
 // showGrid shows the latest n dates of a workflow, or as JSON its latest n runs.
-func showGrid(ctx context.Context, o *output, c *client.Client, job string, n int) error {
-	examined := n
-	if !o.isJSON() && n > 0 {
-		examined = max(n, minGridExamined)
-	}
-	runs, err := paging.First(examined, func(limit int, cursor string) (*api.Page[api.WorkflowRun], error) {
-		return c.WorkflowRuns(ctx, job, cursor, limit)
-	})
-	if err == nil && !o.isJSON() {
-		runs, err = gridColumns(ctx, c, job, runs, n)
+func showGrid(ctx context.Context, o *output, c *client.Client, job string, n int) (err error) {
+	var runs paging.List[api.WorkflowRun]
+	if o.isJSON() {
+		runs, err = paging.First(n, func(limit int, cursor string) (*api.Page[api.WorkflowRun], error) {
+			return c.WorkflowRuns(ctx, job, cursor, limit)
+		})
+	} else {
+		runs, err = gridColumns(ctx, c, job, n)
 	}
 	if err != nil {
 		return err
@@ -57,62 +52,28 @@ func showGrid(ctx context.Context, o *output, c *client.Client, job string, n in
 }
 
 // gridColumns returns the runs that count for the latest n dates and for older ones that need attention, oldest first.
-func gridColumns(
-	ctx context.Context, c *client.Client, job string, runs paging.List[api.WorkflowRun], n int,
-) (paging.List[api.WorkflowRun], error) {
-	columns := paging.List[api.WorkflowRun]{HasMore: runs.Omitted > 0, Advice: paging.RaiseLimit, Missing: runs.Missing}
-	j, err := c.Job(ctx, job)
+func gridColumns(ctx context.Context, c *client.Client, job string, n int) (l paging.List[api.WorkflowRun], err error) {
+	size, err := paging.Count(n)
 	if err != nil {
-		return columns, err
+		return l, err
 	}
-	byID, needsAttention := map[string]api.WorkflowRun{}, map[string]bool{}
-	for _, r := range runs.Items {
-		byID[r.ID] = r
+	workflow, err := c.Job(ctx, job)
+	if err != nil {
+		return l, err
 	}
-	for _, id := range runsNeedingAttention(ctx, c, j) {
-		needsAttention[id] = true
-		if _, isKnown := byID[id]; isKnown {
-			continue
-		}
-		if r, err := c.WorkflowRun(ctx, job, id); err == nil {
-			byID[r.ID] = *r
-		} else {
-			columns.Missing = append(columns.Missing,
-				fmt.Sprintf("run %s needs attention, but cannot be read: %v", id, err))
-		}
+	grid, err := rungrid.Read(ctx, c, workflow, size)
+	if err != nil {
+		return l, err
 	}
-	var known []api.Run
-	for _, r := range byID {
-		known = append(known, r.Run)
+	l.Extent = paging.Extent{Omitted: grid.Omitted, HasMore: grid.HasMore, Advice: paging.RaiseLimit,
+		Missing: paging.MissingHistory("runs", grid.HistoryErr)}
+	for _, id := range grid.Unreadable {
+		l.Missing = append(l.Missing, fmt.Sprintf("run %s needs attention, but cannot be read", id))
 	}
-	dates := len(rungrid.Columns(known, len(known), needsAttention))
-	if n == paging.NoLimit {
-		n = dates
+	for _, column := range grid.Columns {
+		l.Items = append(l.Items, *grid.WithTasks(ctx, column))
 	}
-	for _, column := range rungrid.Columns(known, n, needsAttention) {
-		columns.Items = append(columns.Items, byID[column.Run.ID])
-	}
-	columns.Omitted = dates - len(columns.Items)
-	return columns, nil
-}
-
-// runsNeedingAttention returns the IDs of a workflow's unresolved failures. The problem of a backfill names only its
-// newest.
-func runsNeedingAttention(ctx context.Context, c *client.Client, j *api.Job) (ids []string) {
-	for _, a := range j.Attention {
-		if a.Run != "" {
-			ids = append(ids, a.Run)
-		}
-		if a.Group == "" {
-			continue
-		}
-		if group, err := c.RunGroup(ctx, j.Job, a.Group); err == nil { // otherwise the newest stands for all
-			for _, r := range group.Failures {
-				ids = append(ids, r.ID)
-			}
-		}
-	}
-	return ids
+	return l, nil
 }
 
 // gridCellWidth is the width of a run in the grid, with the space before the next.

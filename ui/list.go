@@ -35,7 +35,7 @@ type listEnd struct {
 	Remark  string
 	Links   []nextStep
 	Missing []string          // sentences about sources that could not be read
-	Invalid map[string]string // what is wrong with filters, by their name in the address
+	Invalid map[string]string // errors of filters, by their name in the address
 	total   int               // rows on all pages; 0 if that is not known
 }
 
@@ -135,7 +135,7 @@ func (e *listEnd) explain(err error) error {
 		e.lacksHistory("it is not responding")
 	case !isProblem:
 		return err
-	case p.Type == "urn:perigee:history-unavailable" || p.Type == noHistory:
+	case p.Type == api.ProblemHistoryUnavailable || p.Type == api.ProblemNoHistory:
 		e.lacksHistory(p.Detail)
 	case p.Status == http.StatusUnprocessableEntity && len(p.Errors) > 0:
 		e.Invalid = filterErrors(p)
@@ -144,9 +144,6 @@ func (e *listEnd) explain(err error) error {
 	}
 	return nil
 }
-
-// noHistory is the type of the problem that a scheduler keeps no history.
-const noHistory = "urn:perigee:no-history"
 
 func (e *listEnd) lacksHistory(why string) {
 	e.Missing = append(e.Missing, sentence("What only the history has is missing here: "+why))
@@ -273,5 +270,5 @@ func endWithoutHistory[T any](err error) (*api.Page[T], error) {
 
 func isWithoutHistory(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && p.Type == noHistory
+	return ok && p.Type == api.ProblemNoHistory
 }

@@ -60,19 +60,20 @@ type gridRow struct {
 
 // loadWorkflowGrid loads the latest runs of the page's workflow.
 func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
-	runs, err := v.readGridRuns(j, max(2, min(maxGridRuns, maxGridCells/max(1, len(j.Spec.Tasks)))))
+	size := max(2, min(maxGridRuns, maxGridCells/max(1, len(j.Spec.Tasks))))
+	runs, err := rungrid.Read(v.ctx(), v.Client, j, size)
 	if err != nil {
 		return nil, err
 	}
-	dates, end := runs.columns()
+	dates, end := shownColumns(j.Job, runs, size)
 	var columns []gridColumn
 	var troubled []nextStep
 	for i, date := range dates {
 		if i > 0 {
-			columns = append(columns, columnsBetween(dates[i-1], date, runs.isSettled)...)
+			columns = append(columns, columnsBetween(dates[i-1], date, runs.IsSettled)...)
 		}
-		c := gridColumn{WorkflowRun: runs.tasksOf(date.Run), Path: pathOf("ui/jobs", j.Job, "runs", date.Run.ID),
-			Label: runLabel(date.Run)}
+		c := gridColumn{WorkflowRun: runs.WithTasks(v.ctx(), date), Label: runLabel(date.Run),
+			Path: pathOf("ui/jobs", j.Job, "runs", date.Run.ID)}
 		if date.NeedsAttention {
 			troubled = append(troubled, nextStep{c.Label, c.Path})
 		}
@@ -85,6 +86,27 @@ func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
 	g := &workflowGrid{Columns: list[gridColumn]{columns, end}, Troubled: troubled}
 	g.addRows()
 	return g, nil
+}
+
+// maxOlderColumns limits the older dates that a grid has because they need attention.
+const maxOlderColumns = 10
+
+// shownColumns returns the columns that the page has room for, and what it leaves out.
+func shownColumns(job string, g *rungrid.Grid, size int) ([]rungrid.Column, listEnd) {
+	omitted := max(0, len(g.Columns)-size-maxOlderColumns)
+	end := leftOut(omitted, "older failure", "older failures", "")
+	if g.HistoryErr != nil {
+		_ = end.explain(g.HistoryErr) // it returns only other errors
+	} else if !g.IsSettled {
+		end.Missing = []string{"The workflow has too many runs to examine all, so the grid may lack some."}
+	}
+	for _, id := range g.Unreadable {
+		end.Missing = append(end.Missing, "The run `"+id+"` needs attention, but cannot be read.")
+	}
+	if len(g.Columns) >= size || !end.IsComplete() {
+		end.Links = []nextStep{{"All runs", pathOf("ui/jobs", job, "runs")}}
+	}
+	return g.Columns[omitted:], end
 }
 
 // columnsBetween returns a column that stands for the dates between two others, if there are any.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -89,23 +90,29 @@ func All[T any](get Source[T]) ([]T, error) {
 	return items, nil
 }
 
+// Count returns how many items the value of -n asks for.
+func Count(n int) (int, error) {
+	switch {
+	case n < NoLimit:
+		return 0, exit.Usagef("-n must not be negative, except for -1, which lists all")
+	case n == NoLimit:
+		return math.MaxInt, nil
+	case n == 0:
+		return defaultLimit, nil
+	}
+	return n, nil
+}
+
 // First returns the first n items of a list, where n is the value of -n. If the list continues in a history that is
 // unavailable, it returns the items before that.
 func First[T any](n int, get Source[T]) (List[T], error) {
-	switch {
-	case n < NoLimit:
-		return List[T]{}, exit.Usagef("-n must not be negative, except for -1, which lists all")
-	case n == 0:
-		n = defaultLimit
+	n, err := Count(n)
+	if err != nil {
+		return List[T]{}, err
 	}
 	l := List[T]{Items: []T{}}
-	isCut := func() bool { return n != NoLimit && len(l.Items) > n }
 	for cursor := ""; ; {
-		limit := maxPageItems
-		if n != NoLimit {
-			limit = min(min(n-len(l.Items), maxPageItems)+lookahead, maxPageItems)
-		}
-		page, err := get(limit, cursor)
+		page, err := get(min(n-len(l.Items), maxPageItems-lookahead)+lookahead, cursor)
 		if err != nil && !isPartial(err, cursor) {
 			return List[T]{}, err
 		}
@@ -118,7 +125,7 @@ func First[T any](n int, get Source[T]) (List[T], error) {
 			l.Missing = MissingHistory("ones", err)
 			cursor = ""
 		}
-		if isCut() {
+		if len(l.Items) > n {
 			l.Omitted, l.HasMore, l.Advice = len(l.Items)-n, cursor != "", RaiseLimit
 			l.Items = l.Items[:n]
 			return l, nil
@@ -149,11 +156,12 @@ func HistoryUnavailable(err error) error {
 
 // isPartial reports whether a list is worth showing although the page at a cursor has failed.
 func isPartial(err error, cursor string) bool {
-	return errors.As(err, new(historyError)) || cursor != "" && IsHistoryUnavailable(err)
+	followsLiveItems := cursor != "" && IsHistoryUnavailable(err)
+	return followsLiveItems || errors.As(err, new(historyError))
 }
 
 // IsHistoryUnavailable reports whether the scheduler has failed a request because it cannot read the history.
 func IsHistoryUnavailable(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && p.Type == "urn:perigee:history-unavailable"
+	return ok && p.Type == api.ProblemHistoryUnavailable
 }

@@ -1,5 +1,5 @@
-// Package rungrid decides which runs of a workflow are the columns of its grid: one for each date, with the run that
-// counts. It leaves reading the runs, and drawing them, to its callers.
+// Package rungrid reads the columns of a workflow's grid: one for each date, with the run that counts. It leaves
+// drawing them to the command line and the web interface.
 package rungrid
 
 import (
