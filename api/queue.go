@@ -47,6 +47,8 @@ type IdleAgents struct {
 	Items []IdleAgent `json:"items"` // in the order in which to remove them
 	// Why there are no more, for people; absent when `limit` ended the list.
 	Why string `json:"why,omitempty"`
+	// Whether `limit` has left out agents that can be spared too.
+	More bool `json:"more,omitempty"`
 }
 
 // IdleAgent is an agent that the cluster can spare.

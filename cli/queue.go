@@ -125,7 +125,7 @@ may be switched off.`,
 			if err != nil {
 				return err
 			}
-			extent := paging.Extent{HasMore: idle.Why == "" && len(idle.Items) == limit, Advice: "-n lists up to 100"}
+			extent := paging.Extent{HasMore: idle.More, Advice: "-n lists up to 100"}
 			if quiet && !a.isJSON() {
 				for _, g := range idle.Items {
 					a.println(g.Host)

@@ -268,6 +268,8 @@ func TestIdle_InTheOrderInWhichToRemoveThem(t *testing.T) {
 	require.Equal(t, "nothing runs there", idle.Items[0].Summary)
 	require.Equal(t, "1 run ends in about 2m", idle.Items[2].Summary)
 	require.Contains(t, idle.Why, "it is the last agent with rack=")
+	require.Equal(t, idle, Idle(&c.state, within, 3), "this limit leaves nothing out")
+	require.Equal(t, &api.IdleAgents{Items: idle.Items[:2], More: true}, Idle(&c.state, within, 2))
 
 	c.job("ci/devel/huge", `{"resources":{"cpus":64,"memory":"1GiB"}}`)
 	c.add(1, "ci/devel/huge", pending, 0, 0)

@@ -38,9 +38,6 @@ func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 		return cmp.Or(cmp.Compare(a.services, b.services), cmp.Compare(a.endsIn, b.endsIn), cmp.Compare(a.Host, b.Host))
 	})
 	for _, c := range candidates {
-		if len(out.Items) == limit {
-			return out
-		}
 		if l.volumeHosts[c.Host] || c.Storage != nil && len(c.Storage.Reserved) > 0 {
 			out.Why = cmp.Or(out.Why, c.Host+": it has persistent volumes")
 			continue
@@ -55,6 +52,9 @@ func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 		if reason := l.neededReason(s, c, rest); reason != "" {
 			out.Why = cmp.Or(out.Why, c.Host+": "+reason)
 			continue
+		}
+		if len(out.Items) == limit {
+			return &api.IdleAgents{Items: out.Items, More: true}
 		}
 		remaining, total = rest, left
 		out.Items = append(out.Items, c.idle())
