@@ -46,7 +46,7 @@ var mayImport = map[string][]string{
 		"scheduler/discovery", "scheduler/freshness"),
 	"scheduler/httpapi": aboveEngine("scheduler/auth/secrets", "scheduler/discovery", "scheduler/events/cloudevent",
 		"scheduler/query", "scheduler/store/backup", "scheduler/store/lease", "scheduler/tasks", "scheduler/verify",
-		"scheduler/auth/identity", "scheduler/freshness", "scheduler/tokenuse"),
+		"scheduler/auth/identity", "scheduler/freshness", "scheduler/tokenuse", "scheduler/store/historyfilter"),
 
 	// These are stricter than the directory that contains them.
 	"scheduler/autoscale/policy": {},

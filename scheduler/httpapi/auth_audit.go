@@ -10,7 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/store/historyfilter"
 )
 
 // auditHandlers handles reads of the audit log.
@@ -49,24 +49,6 @@ func (in *listAuditInput) filter(ctx context.Context) (api.HistoryFilter, error)
 		return isUnsetOr(onlyTeam, team) && c.mayAudit(job, team)
 	}
 	return f, err
-}
-
-// matchesAuditFilter reports whether an audit filter selects an event, with the same result as in history.
-func matchesAuditFilter(f api.HistoryFilter, e *record.Event) bool {
-	a := e.GetAudit()
-	if !slices.Contains(f.Types, e.Type) || a == nil || e.At < f.From.UnixMilli() && !f.From.IsZero() ||
-		e.At >= f.To.UnixMilli() && !f.To.IsZero() {
-		return false
-	}
-	if !match.Job(f.Job, e.Job) || f.Stage != "" && !strings.Contains(e.Job, "/"+f.Stage+"/") {
-		return false
-	}
-	if !match.Text(f.ActorPart, e.Actor) || f.Secret != "" && !match.Any(f.Secret, e.AuditedSecrets()) {
-		return false
-	}
-	return (f.Actor == "" || f.Actor == e.Actor) && (f.Token == "" || f.Token == a.Token) &&
-		(f.Operation == "" || f.Operation == a.Operation) &&
-		(f.Object == "" || f.Object == e.Object) && f.Audits(e.Job, a.Team)
 }
 
 // auditCursor is the position where a page of the audit log starts. While paging through memory, it is the last event
@@ -168,7 +150,7 @@ func (s auditHandlers) auditInMemory(
 		through = extent.Through
 	}
 	for _, e := range slices.Backward(s.Scheduler.Recent(through)) {
-		if pos.hasPassed(e.ID) || !matchesAuditFilter(f, e.Event) {
+		if pos.hasPassed(e.ID) || e.Event.GetAudit() == nil || !historyfilter.MatchesEvent(f, e.Event) {
 			continue
 		}
 		if len(found) == f.Limit {

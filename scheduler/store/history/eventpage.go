@@ -2,16 +2,14 @@ package history
 
 import (
 	"context"
-	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/store/historyfilter"
 )
 
 // ListEvents returns the events that match a filter, newest first, and the cursor of the next page, or ""
@@ -137,16 +135,12 @@ func (r *reader) planEvents(
 	ctx context.Context, f api.HistoryFilter,
 ) (p search, matches func(*record.Event) bool, none bool, err error) {
 	p = search{table: eventsTable, to: maxKey}
-	from, to := int64(0), int64(1)<<62
 	if !f.From.IsZero() {
-		from = f.From.UnixMilli()
-		p.from = keyFrom(from - maxBlockSpan)
+		p.from = keyFrom(f.From.UnixMilli() - maxBlockSpan)
 	}
 	if !f.To.IsZero() {
-		to = f.To.UnixMilli()
-		p.to = keyFrom(to)
+		p.to = keyFrom(f.To.UnixMilli())
 	}
-	byJob := f.Job != "" || f.Team != "" || f.Stage != ""
 	addGroup := func(terms ...string) { p.groups = append(p.groups, terms) }
 	if f.Agent != "" {
 		addGroup(hashTerm(agentPrefix, f.Agent), hashTerm(hostPrefix, f.Agent))
@@ -163,14 +157,7 @@ func (r *reader) planEvents(
 	if len(jobs) > 0 {
 		addGroup(jobs...)
 	}
-	return p, func(e *record.Event) bool {
-		return e.At >= from && e.At < to && (e.Job == "" && !byJob || matchesJob(f, e.Job)) &&
-			(f.Agent == "" || e.Agent == f.Agent || e.Host == f.Agent) &&
-			matchesHostPart(f, e.Agent, e.Host) &&
-			matchesActor(f, e.Actor) && (f.Task == "" || e.Task == f.Task) &&
-			(f.Object == "" || e.Object == f.Object) &&
-			(f.Run == "" || e.Run == f.Run) && matchesType(f.Types, e.Type) && matchesAudit(f, e)
-	}, none, err
+	return p, func(e *record.Event) bool { return historyfilter.MatchesEvent(f, e) }, none, err
 }
 
 // typeTerms returns the search terms for patterns of event types, or nil if one of the patterns
@@ -187,26 +174,10 @@ func typeTerms(patterns []string) (out []string) {
 	return out
 }
 
-func matchesAudit(f api.HistoryFilter, e *record.Event) bool {
-	a := e.GetAudit()
-	if f.Secret != "" && !match.Any(f.Secret, e.AuditedSecrets()) {
-		return false
-	}
-	return (f.Token == "" || a.GetToken() == f.Token) && (f.Operation == "" || a.GetOperation() == f.Operation) &&
-		(f.Audits == nil || a == nil || f.Audits(e.Job, a.Team))
-}
-
-func matchesType(patterns []string, typ string) bool {
-	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(p string) bool {
-		ok, _ := path.Match(p, typ)
-		return ok
-	})
-}
-
 // jobTerms returns the search terms for the jobs that a filter selects, or nil if there are too many to
 // search for. none reports that no job matches.
 func (r *reader) jobTerms(ctx context.Context, f api.HistoryFilter) (out []string, none bool, err error) {
-	if f.Job == "" && f.Team == "" && f.Stage == "" {
+	if !historyfilter.SelectsJobs(f) {
 		return nil, false, nil // everyone may see events that belong to no job
 	}
 	named, err := r.matchingJobs(ctx, f)

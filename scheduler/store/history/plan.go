@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/match"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/store/historyfilter"
 )
 
 // plan is a query plan for a filter: the index searches, and the checks for each row that they return.
@@ -188,24 +189,16 @@ func (p *plan) termGroups(f api.HistoryFilter) (groups [][]string) {
 					return false
 				}
 			}
-			return matchesActor(f, run.RequestedBy) && (f.Group == "" || run.Group == f.Group)
+			return historyfilter.MatchesActor(f, run.RequestedBy) && (f.Group == "" || run.Group == f.Group)
 		}
 	case deploys:
 		if f.Actor != "" {
 			groups = append(groups, []string{hashTerm(actorPrefix, f.Actor)})
 		}
-		p.match = func(m record.Message) bool { return matchesActor(f, m.(*record.Deploy).Author) }
+		p.match = func(m record.Message) bool { return historyfilter.MatchesActor(f, m.(*record.Deploy).Author) }
 	}
 	slices.SortFunc(groups, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
 	return groups
-}
-
-func matchesHostPart(f api.HistoryFilter, agent, host string) bool {
-	return f.HostPart == "" || match.Text(f.HostPart, host) || strings.TrimSpace(f.HostPart) == agent
-}
-
-func matchesActor(f api.HistoryFilter, actor string) bool {
-	return (f.Actor == "" || f.Actor == actor) && (f.ActorPart == "" || match.Text(f.ActorPart, actor))
 }
 
 // selection is the set of jobs or agents that a filter selects. Unless restricted is set, it includes all of them.
@@ -270,17 +263,11 @@ func (r *reader) matchingJobs(ctx context.Context, f api.HistoryFilter) (out []n
 		if err := rows.Scan(&j.n, &j.name); err != nil {
 			return nil, err
 		}
-		if matchesJob(f, j.name) {
+		if historyfilter.MatchesJob(f, j.name) {
 			out = append(out, j)
 		}
 	}
 	return out, rows.Err()
-}
-
-func matchesJob(f api.HistoryFilter, job string) bool {
-	team, stage, _ := api.JobKey(job).Split()
-	isInScope := (f.Team == "" || f.Team == team) && (f.Stage == "" || f.Stage == stage)
-	return isInScope && match.Job(f.Job, job) && (f.Sees == nil || f.Sees(job))
 }
 
 // selectAgents returns the agents that a filter selects: one by its ID, or several by their host.
@@ -306,7 +293,7 @@ func (r *reader) selectAgents(ctx context.Context, f api.HistoryFilter) (selecti
 		if err := rows.Scan(&n, &agent, &host); err != nil {
 			return c, err
 		}
-		if matchesHostPart(f, agent, host) {
+		if historyfilter.MatchesHostPart(f, agent, host) {
 			c.numbers = append(c.numbers, n)
 		}
 	}
