@@ -12,6 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/e2e"
 	"github.com/perigee-sched/perigee/e2e/chromium"
 	"github.com/perigee-sched/perigee/ui"
 )
@@ -188,4 +190,16 @@ func (f *openedForm) meetLostResponse() {
 	if f.effects == nil && slices.Contains(slices.Collect(maps.Values(f.typed)), awkward) {
 		f.awaitRecorded(awkward)
 	}
+}
+
+func TestForms_ReturnToTheListAsItWasFiltered(t *testing.T) {
+	w := e2e.Begin(t)
+	_, err := w.CreateToken(t.Context(), api.TokenRequest{Team: w.Team, Role: "viewer", Description: w.Team}, anyhow)
+	require.NoError(t, err)
+	b := chromium.NewTab(t, w.URL)
+	b.Open("/ui/tokens?text=" + w.Team)
+	b.Click("Revoke")
+	b.Do("revoke", chromedp.Click(actButton))
+	b.AwaitText("Revoked the token")
+	require.Equal(t, "?text="+w.Team, chromium.Value[string](b, "location.search"))
 }

@@ -125,7 +125,9 @@ async function send(form, submitter) {
   if (answer?.response.redirected) { // the form stays busy until the next page has loaded
     forget(form);
     remember(null);
-    location.assign(answer.response.url);
+    const next = new URL(answer.response.url);
+    if (next.pathname === location.pathname) next.search ||= location.search; // a list keeps its filter and its page
+    location.assign(next);
     return;
   }
   if (answer?.response.status === 401 && !form.querySelector('.secret')) {
