@@ -30,7 +30,6 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"path":     pathOf,
 		"asset":    asset,
 		"time":     timeElement,
-		"until":    untilElement,
 		"took":     elapsed,
 		"inWords":  cron.Describe,
 		"state":    stateElement,
@@ -89,19 +88,14 @@ func escapeSegment(s string) string { return url.PathEscape(s) }
 
 // timeElement shows a time relative to now, which a script keeps up to date. Its title is the exact time
 // in the visitor's time zone. at may be a time or a pointer to one.
-func timeElement(at any) template.HTML { return moment(at, "") }
-
-// untilElement shows a countdown to a time.
-func untilElement(at any) template.HTML { return moment(at, ` data-until`) }
-
-func moment(at any, attribute string) template.HTML {
+func timeElement(at any) template.HTML {
 	t, ok := timeOf(at)
 	if !ok {
 		return ""
 	}
 	utc := t.UTC().Format(time.RFC3339)
-	return template.HTML(fmt.Sprintf(`<time datetime="%s"%s title="%s">%s</time>`,
-		utc, attribute, utc, t.UTC().Format("2 Jan 15:04")))
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s">%s</time>`,
+		utc, utc, t.UTC().Format("2 Jan 15:04")))
 }
 
 func timeOf(at any) (time.Time, bool) {
