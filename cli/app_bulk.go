@@ -75,7 +75,8 @@ func (b bulkChange) run(cmd *cobra.Command, a *app, c *client.Client, args []str
 		return &exit.Error{Code: exit.Conflict, Err: fmt.Errorf(
 			"no matching job is left to %s", strings.ToLower(b.verb))}
 	}
-	b.yes = b.yes || !a.canAsk() && !slices.ContainsFunc(args, jobpattern.Begins)
+	scriptNamesEachJob := !a.canAsk() && !slices.ContainsFunc(args, jobpattern.Begins)
+	b.yes = b.yes || scriptNamesEachJob
 	listing := *a.output
 	if !b.yes { // it belongs to the question, also if the output is redirected
 		listing.Out, listing.format = a.Err, ""

@@ -88,7 +88,8 @@ func showEvents(ctx context.Context, o *output, c *client.Client, f client.Event
 		return err
 	}
 	defer func() { stream.Close() }()
-	if f.Last != 0 || f.After != "" && !follow { // otherwise following includes the backlog, and outlasts a failover
+	onlyCatchesUp := f.After != "" && !follow // following includes the backlog, and outlasts a failover
+	if f.Last != 0 || onlyCatchesUp {
 		if err := printBacklog(ctx, o, stream); err != nil {
 			return err
 		}

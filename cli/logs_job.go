@@ -122,7 +122,8 @@ func (j *jobLogReader) add(out []byte, l *api.JobLogLine) []byte {
 		name = fmt.Sprintf("%s/%d", j.job, *l.Instance)
 	}
 	if l.Note != "" {
-		if !l.Lifecycle || !j.isJSON() && !j.quiet { // the other notes say which lines are missing
+		showsLifecycle := !j.isJSON() && !j.quiet
+		if !l.Lifecycle || showsLifecycle { // the other notes say which lines are missing
 			fmt.Fprintln(j.Err, j.paint(dim, plain.Line(name+": "+l.Note)))
 		}
 		if l.Ended { // after a reconnect, do not read this log again

@@ -127,7 +127,8 @@ const maxWaitingJobsShown = 3
 func printWaitingJobs(o *output, jobs []api.Job, problems *problemList) {
 	var deploys, pending []string
 	for _, j := range jobs {
-		if j.Paused || len(j.Attention) > 0 && problems.has(j.Job) {
+		isAmongProblems := len(j.Attention) > 0 && problems.has(j.Job)
+		if j.Paused || isAmongProblems {
 			continue
 		}
 		if note := deployWaitNote(j.LatestDeploy); note != "" {

@@ -164,7 +164,7 @@ func (p *editPage) loadPlan(v *visit, request *api.DeployRequest) (err error) {
 	return nil
 }
 
-// showError lists the mistakes in the text beside it, by the names of the spec's fields.
+// showError puts an error on the page: beside the confirmation, as a list of the spec's invalid fields, or on top.
 func (p *editPage) showError(err error) {
 	if invalid, ok := errors.AsType[fieldError](err); ok {
 		p.Confirm.Error = sentence(invalid.message)

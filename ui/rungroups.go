@@ -104,7 +104,8 @@ func (v *visit) latestGroups(runs list[api.Run]) (list[groupRow], error) {
 	}
 	rows := append(finder.live, finder.pastGroupsOf(runs.Listed)...)
 	l := list[groupRow]{Listed: rows[:min(len(rows), maxGroupsShown)]}
-	if len(rows) > maxGroupsShown || len(rows) > 0 && !runs.IsComplete() {
+	mayHaveEarlier := len(rows) > 0 && !runs.IsComplete()
+	if len(rows) > maxGroupsShown || mayHaveEarlier {
 		l.Links = []nextStep{{"All groups", pathOf("ui/jobs", v.job(), "run-groups")}}
 	}
 	return l, err

@@ -38,7 +38,8 @@ func (s *Screen) Draw(frame []string) {
 	for i := range frame {
 		frame[i] = Clip(frame[i], width-1)
 	}
-	if len(s.queued) == 0 && (width == s.width || len(frame)+len(s.shown) == 0) && slices.Equal(frame, s.shown) {
+	isRewrapped := width != s.width && len(s.shown) > 0
+	if len(s.queued) == 0 && !isRewrapped && slices.Equal(frame, s.shown) {
 		return
 	}
 	var b strings.Builder

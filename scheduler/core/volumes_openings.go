@@ -145,7 +145,8 @@ func (vs *volumes) accept(id string) (Result, *Error) {
 	result := Result{Job: v.rec.Job}
 	for _, each := range v.set.all {
 		unknown := each.rec.Openings.GetUnknown()
-		if allow.Accept(each.rec) != nil || each != v && !v.rec.BelongsWith(each.rec) {
+		isOfThisInstance := each == v || v.rec.BelongsWith(each.rec)
+		if allow.Accept(each.rec) != nil || !isOfThisInstance {
 			continue
 		}
 		vs.rememberOpening(each, unknown.API())

@@ -131,9 +131,10 @@ func (f *runActionFinder) addToWorkflowRun(out *api.WorkflowRun, w *record.Run) 
 	for i := range out.Tasks {
 		t := &out.Tasks[i]
 		hasFailedAsTeardown := failedTeardownRun(f.v.Job(w.Job), w, t.Name) != ""
+		isStrandedTeardown := hasFailedAsTeardown && f.isStranded(last, t.Name)
 		t.Actions = f.permitted(states{
 			"rerun":        next.canRerun(t.Name),
-			"succeed-task": canMark(t.Name) || hasFailedAsTeardown && f.isStranded(last, t.Name),
+			"succeed-task": canMark(t.Name) || isStrandedTeardown,
 		}, f.forJobs(w.Job))
 	}
 }

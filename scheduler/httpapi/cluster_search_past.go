@@ -58,7 +58,7 @@ func (s *handlerDeps) findPast(
 	}
 	// Most words are no group. This query finds that out without listing the jobs.
 	runs, next, err := s.History.Runs(ctx, api.HistoryFilter{Group: name, Limit: 1})
-	if err != nil || len(runs) == 0 && next == "" {
+	if isNoGroup := len(runs) == 0 && next == ""; err != nil || isNoGroup {
 		return found, err
 	}
 	seen := map[string]bool{}

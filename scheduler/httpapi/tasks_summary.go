@@ -96,7 +96,8 @@ func (s *taskSelection) counterOf(t *record.Task) *int {
 }
 
 func isTroubledProcess(p api.Process) bool {
-	return p.Failures > 0 && !p.Recovered || p.State == api.ProcessFailed || p.State == api.ProcessStarting
+	keepsFailing := p.Failures > 0 && !p.Recovered
+	return keepsFailing || p.State == api.ProcessFailed || p.State == api.ProcessStarting
 }
 
 func (s *taskSelection) omitted() api.OmittedTasks {
