@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/paging"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/rungrid"
 )
 
@@ -20,7 +21,7 @@ func workflowGridCommand(a *app) *cobra.Command {
 		Use: "grid JOB", Short: "Show the latest runs of a workflow with the state of each task",
 		Args: cobra.ExactArgs(1),
 		Long: `Shows a column for each date with the run that counts, the newest on the right, and a row
-for each task. An older date is shown too if its run needs attention.
+for each task. Up to 10 older dates are shown too if their runs need attention.
 ` + "`perigee run list JOB` lists all runs with their IDs.",
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -30,7 +31,7 @@ for each task. An older date is shown too if its run needs attention.
 			return showGrid(cmd.Context(), a.output, c, args[0], limit)
 		}),
 	}
-	c.Flags().IntVarP(&limit, "limit", "n", 0, "show at most this many; -1 for all (default: as many as fit)")
+	c.Flags().IntVarP(&limit, "limit", "n", 0, "show this many of the latest dates; -1 for all (default: as many as fit)")
 	return c
 }
 
@@ -67,8 +68,9 @@ func gridColumns(ctx context.Context, c *client.Client, job string, n int) (l pa
 	}
 	l.Extent = paging.Extent{Omitted: grid.Omitted, HasMore: grid.HasMore, Advice: paging.RaiseLimit,
 		Missing: paging.MissingHistory("runs", grid.HistoryErr)}
-	for _, id := range grid.Unreadable {
-		l.Missing = append(l.Missing, fmt.Sprintf("run %s needs attention, but cannot be read", id))
+	if n := grid.OmittedFailures; n > 0 {
+		l.Missing = append(l.Missing, fmt.Sprintf("%s attention: `perigee status %s` has all problems",
+			english.Plural(n, "failure without a column needs", "failures without a column need"), job))
 	}
 	for _, column := range grid.Columns {
 		l.Items = append(l.Items, *grid.WithTasks(ctx, column))

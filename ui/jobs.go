@@ -92,7 +92,7 @@ func (v *visit) loadJob() (string, any, error) {
 	}
 	j.Past = v.loadJobUsage(j.Job)
 	if j.Kind == api.KindWorkflow {
-		j.Flow, err = v.loadWorkflowGrid(j.Job)
+		j.Flow, err = v.loadWorkflowGrid(j.Job, j.allGaps)
 		if err != nil {
 			return "", nil, err
 		}

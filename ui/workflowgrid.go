@@ -59,18 +59,18 @@ type gridRow struct {
 }
 
 // loadWorkflowGrid loads the latest runs of the page's workflow.
-func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
+func (v *visit) loadWorkflowGrid(j *api.Job, gaps []api.Gap) (*workflowGrid, error) {
 	size := max(2, min(maxGridRuns, maxGridCells/max(1, len(j.Spec.Tasks))))
 	runs, err := rungrid.Read(v.ctx(), v.Client, j, size)
 	if err != nil {
 		return nil, err
 	}
-	dates, end := shownColumns(j.Job, runs, size)
+	dates := runs.Columns
 	var columns []gridColumn
 	var troubled []nextStep
 	for i, date := range dates {
 		if i > 0 {
-			columns = append(columns, columnsBetween(dates[i-1], date, runs.IsSettled)...)
+			columns = append(columns, columnsBetween(dates[i-1], date, gaps)...)
 		}
 		c := gridColumn{WorkflowRun: runs.WithTasks(v.ctx(), date), Label: runLabel(date.Run),
 			Path: pathOf("ui/jobs", j.Job, "runs", date.Run.ID)}
@@ -83,38 +83,35 @@ func (v *visit) loadWorkflowGrid(j *api.Job) (*workflowGrid, error) {
 		columns = append(columns, c)
 	}
 	addHeadings(columns, zoneOf(j.Spec), v.ui.Now())
-	g := &workflowGrid{Columns: list[gridColumn]{columns, end}, Troubled: troubled}
+	g := &workflowGrid{Columns: list[gridColumn]{columns, gridEnd(j.Job, runs)}, Troubled: troubled}
 	g.addRows()
 	return g, nil
 }
 
-// maxOlderColumns limits the older dates that a grid has because they need attention.
-const maxOlderColumns = 10
-
-// shownColumns returns the columns that the page has room for, and what it leaves out.
-func shownColumns(job string, g *rungrid.Grid, size int) ([]rungrid.Column, listEnd) {
-	omitted := max(0, len(g.Columns)-size-maxOlderColumns)
-	end := leftOut(omitted, "older failure", "older failures", "")
+// gridEnd returns what a grid leaves out.
+func gridEnd(job string, g *rungrid.Grid) listEnd {
+	end := leftOut(g.OmittedFailures, "more failure", "more failures", "")
 	if g.HistoryErr != nil {
 		_ = end.explain(g.HistoryErr) // it returns only other errors
 	} else if !g.IsSettled {
 		end.Missing = []string{"The workflow has too many runs to examine all, so the grid may lack some."}
 	}
-	for _, id := range g.Unreadable {
-		end.Missing = append(end.Missing, "The run `"+id+"` needs attention, but cannot be read.")
-	}
-	if len(g.Columns) >= size || !end.IsComplete() {
+	if g.HasMore || g.Omitted > 0 || !end.IsComplete() {
 		end.Links = []nextStep{{"All runs", pathOf("ui/jobs", job, "runs")}}
 	}
-	return g.Columns[omitted:], end
+	return end
 }
 
-// columnsBetween returns a column that stands for the dates between two others, if there are any.
-func columnsBetween(earlier, later rungrid.Column, isSettled bool) []gridColumn {
+// columnsBetween returns a column that stands for the dates between two others, if there are any. Their runs may have
+// expired, so only the workflow's gaps can tell that they have no result.
+func columnsBetween(earlier, later rungrid.Column, gaps []api.Gap) []gridColumn {
 	between, ok := rungrid.Between(earlier, later)
+	isGap := slices.ContainsFunc(gaps, func(g api.Gap) bool {
+		return !g.Start.After(between.Start) && !g.End.Before(between.End)
+	})
 	switch {
-	case ok && isSettled && !earlier.IsOlder:
-		return []gridColumn{{Day: "no run", Label: "No run covers " + between.Describe()}}
+	case ok && isGap:
+		return []gridColumn{{Day: "gap", Label: "No run has succeeded for " + between.Describe()}}
 	case ok:
 		return []gridColumn{{Day: "…", Label: "Not shown: " + between.Describe()}}
 	case earlier.IsOlder && earlier.Run.Interval == nil:

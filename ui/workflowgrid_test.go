@@ -24,7 +24,7 @@ func TestGrid_HasTheLatestDatesAndEveryFailure(t *testing.T) {
 	}
 	add("repaired", 30, "failed")
 	for date := 31; date > 1; date-- {
-		if date != 25 {
+		if isExpired := date == 20; date != 25 && !isExpired {
 			add(fmt.Sprint("d", date), date, "succeeded")
 		}
 	}
@@ -37,8 +37,9 @@ func TestGrid_HasTheLatestDatesAndEveryFailure(t *testing.T) {
 		job: api.Job{Job: "etl/prod/daily", Kind: api.KindWorkflow, Spec: &api.Spec{},
 			Attention: []api.Attention{{Reason: api.AttentionRunFailed, Run: "broken"}}},
 		job + "/workflow-runs": first, job + "/runs": api.Page[api.Run]{Items: runs},
-		job + "/tasks": struct{}{}, job + "/deploys": struct{}{}, job + "/gaps": struct{}{},
-		"/v1/jobs": struct{}{}, "/v1/history/runs": struct{}{},
+		job + "/tasks": struct{}{}, job + "/deploys": struct{}{},
+		job + "/gaps": api.Page[api.Gap]{Items: []api.Gap{{Start: day(25), End: day(26)}}},
+		"/v1/jobs":    struct{}{}, "/v1/history/runs": struct{}{},
 	})
 	var columns []string
 	for _, m := range regexp.MustCompile(`<th><a (?:href="[^"]*/(\w+)"|class="between"[^>]*>([^<]+))`).
@@ -46,10 +47,11 @@ func TestGrid_HasTheLatestDatesAndEveryFailure(t *testing.T) {
 		columns = append(columns, m[1]+m[2])
 	}
 	want := []string{"broken", "…"}
-	for date := 11; date <= 31; date++ {
+	for date := 10; date <= 31; date++ {
 		want = append(want, fmt.Sprint("d", date))
 	}
-	want[2+25-11] = "no run"
+	want[2+25-10] = "gap"
+	want[2+20-10] = "…"
 	require.Equal(t, want, columns)
 	require.Regexp(t, `Needs attention</span> <a href="[^"]*/broken">2026-01-01`, text)
 }

@@ -20,6 +20,8 @@ type workflowOverview struct {
 	Upstream    []api.Job
 	Unavailable int // upstream jobs that are gone, or hidden from the visitor
 	Downstream  list[api.Job]
+
+	allGaps []api.Gap
 }
 
 // gap is an api.Gap with the path of the backfill form that fills it.
@@ -46,6 +48,7 @@ func loadWorkflowOverview(v *visit, j *api.Job) (o workflowOverview, err error) 
 	if err != nil {
 		return o, err
 	}
+	o.allGaps = gaps
 	o.OlderGaps = max(0, len(gaps)-maxGaps)
 	for _, g := range gaps[o.OlderGaps:] {
 		zone := g.Location()

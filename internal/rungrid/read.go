@@ -13,6 +13,8 @@ import (
 const (
 	// maxExamined limits the runs that are examined beyond the newest, in the live state and in history each.
 	maxExamined = 2000
+	// maxOlderColumns limits the older dates that a grid has because they need attention.
+	maxOlderColumns = 10
 	// maxPageItems is the largest page of the API.
 	maxPageItems = 1000
 	// historyTimeout keeps a database that hangs from holding up a grid.
@@ -28,8 +30,9 @@ type Grid struct {
 	IsSettled bool
 	// HistoryErr is why earlier runs are unknown, or nil.
 	HistoryErr error
-	// Unreadable has the IDs of runs that need attention, but cannot be read.
-	Unreadable []string
+	// OmittedFailures counts the failures that need attention and have no column: the oldest of many, and those whose
+	// runs cannot be read.
+	OmittedFailures int
 
 	client         *client.Client
 	workflow       *api.Job
@@ -55,6 +58,10 @@ func Read(ctx context.Context, c *client.Client, workflow *api.Job, size int) (*
 	}
 	g.readFailures(ctx)
 	g.Columns = Columns(g.known, size, g.needsAttention)
+	if older := len(g.Columns) - size; older > maxOlderColumns {
+		g.OmittedFailures += older - maxOlderColumns
+		g.Columns = g.Columns[older-maxOlderColumns:]
+	}
 	g.Omitted = len(Columns(g.known, len(g.known), nil)) - len(g.Columns)
 	return g, nil
 }
@@ -155,30 +162,38 @@ func (g *Grid) reachesFirstColumn(page []api.Run) bool {
 // readFailures reads the runs that need attention, however old they are.
 func (g *Grid) readFailures(ctx context.Context) {
 	for _, a := range g.workflow.Attention {
-		if a.Group != "" {
-			g.readFailuresOf(ctx, a.Group)
+		isRead := a.Run != "" && g.readFailure(ctx, a.Run)
+		switch {
+		case a.Group != "":
+			g.readBackfill(ctx, a.Group, isRead)
+		case a.Run != "" && !isRead:
+			g.OmittedFailures++
 		}
-		if a.Run == "" || g.needsAttention[a.Run] {
-			continue
-		}
-		g.needsAttention[a.Run] = true
-		if slices.ContainsFunc(g.known, func(r api.Run) bool { return r.ID == a.Run }) {
-			continue
-		}
-		r, err := g.client.WorkflowRun(ctx, g.workflow.Job, a.Run)
-		if err != nil {
-			g.Unreadable = append(g.Unreadable, a.Run)
-			continue
-		}
-		g.known = append(g.known, r.Run)
-		g.withTasks[r.ID] = r
 	}
 }
 
-// readFailuresOf reads the failures of a backfill, whose problem names only the newest.
-func (g *Grid) readFailuresOf(ctx context.Context, backfill string) {
-	group, err := g.client.RunGroup(ctx, g.workflow.Job, backfill)
-	if err != nil { // the newest is read by itself
+// readFailure notes that a run needs attention, and reports whether it is known.
+func (g *Grid) readFailure(ctx context.Context, id string) bool {
+	g.needsAttention[id] = true
+	if slices.ContainsFunc(g.known, func(r api.Run) bool { return r.ID == id }) {
+		return true
+	}
+	r, err := g.client.WorkflowRun(ctx, g.workflow.Job, id)
+	if err != nil {
+		return false
+	}
+	g.known = append(g.known, r.Run)
+	g.withTasks[r.ID] = r
+	return true
+}
+
+// readBackfill reads the failures of a backfill, whose problem names only the newest.
+func (g *Grid) readBackfill(ctx context.Context, name string, hasNewest bool) {
+	group, err := g.client.RunGroup(ctx, g.workflow.Job, name)
+	if err != nil {
+		if !hasNewest {
+			g.OmittedFailures++
+		}
 		return
 	}
 	for _, r := range group.Failures {
@@ -187,6 +202,16 @@ func (g *Grid) readFailuresOf(ctx context.Context, backfill string) {
 			g.needsAttention[r.ID] = true
 		}
 	}
+	listsAll := len(group.Failures) >= group.Runs.Failed
+	found := map[string]bool{}
+	for _, r := range g.known {
+		mayBeUnlisted := !listsAll && r.State == "failed" && r.Rerun == nil
+		if r.Group == name && (g.needsAttention[r.ID] || mayBeUnlisted) {
+			g.needsAttention[r.ID] = true
+			found[r.ID] = true
+		}
+	}
+	g.OmittedFailures += max(0, group.Runs.Failed-len(found))
 }
 
 func isHistoryUnavailable(err error) bool {
