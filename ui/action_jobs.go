@@ -28,7 +28,6 @@ func jobBasis(more ...func(*api.Job) fact) func(*visit, url.Values) (subject, er
 		s := subject{Name: j.Job, Facts: []fact{latestDeployFact(j)}, version: fmt.Sprint(j.IntentRevision), object: j}
 		if j.Kind == api.KindService {
 			s.Facts = append(s.Facts, instancesFact(j))
-			s.settings = url.Values{"instances": {fmt.Sprint(j.Instances)}}
 		}
 		for _, factOf := range more {
 			s.Facts = append(s.Facts, factOf(j))
@@ -97,8 +96,25 @@ func (s submission) jobOptions() client.WriteOptions {
 	return o
 }
 
+// timeLeft returns the value of the field "for" that keeps a temporary change temporary, or "" if there is none.
+func timeLeft(v *visit, j *api.Job, kind api.TimedKind) string {
+	timed := timedAction(j, kind)
+	if timed == nil {
+		return ""
+	}
+	return api.Duration(max(timed.Until.Sub(v.ui.Now()).Round(time.Minute), time.Minute)).String()
+}
+
+func scaleBasis(v *visit, values url.Values) (subject, error) {
+	s, err := jobBasis()(v, values)
+	if j, ok := s.object.(*api.Job); ok {
+		s.settings = url.Values{"instances": {fmt.Sprint(j.Instances)}, "for": {timeLeft(v, j, api.TimedScale)}}
+	}
+	return s, err
+}
+
 func scaleAction() *action {
-	return &action{name: "scale", operation: "scale-job", label: "Scale", basis: jobBasis(),
+	return &action{name: "scale", operation: "scale-job", label: "Scale", basis: scaleBasis,
 		explain: "Sets how many instances run. A deploy that names a number changes it again.",
 		fields: func(v *visit) ([]field, error) {
 			j, err := v.Job(v.ctx(), v.job())
@@ -109,9 +125,6 @@ func scaleAction() *action {
 				"the new number is permanent.")
 			if j.Autoscaling != nil {
 				duration = durationField("for", "For", "Autoscaling resumes after this time, by default an hour.")
-			}
-			if timed := timedAction(j, api.TimedScale); timed != nil { // it stays temporary unless the user says so
-				duration.Value = api.Duration(max(timed.Until.Sub(v.ui.Now()).Round(time.Minute), time.Minute)).String()
 			}
 			return []field{
 				{Name: "instances", Label: "Instances", Type: "number", Required: true},
@@ -137,11 +150,10 @@ func scaleAction() *action {
 		}}
 }
 
-// pauseBasis keeps the reason of a temporary pause that gets another end.
 func pauseBasis(v *visit, values url.Values) (subject, error) {
 	s, err := jobBasis(pauseFact)(v, values)
-	if err == nil {
-		s.settings = url.Values{"reason": {s.object.(*api.Job).PauseReason}}
+	if j, ok := s.object.(*api.Job); ok {
+		s.settings = url.Values{"reason": {j.PauseReason}, "for": {timeLeft(v, j, api.TimedPause)}}
 	}
 	return s, err
 }

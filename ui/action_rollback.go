@@ -102,6 +102,9 @@ func previewRollback(v *visit, form url.Values) ([]string, error) {
 		return nil, fieldError{"to", "only the history still has this deploy: deploy its spec from a file instead"}
 	}
 	undoesRollout := j.LatestDeploy != nil && j.LatestDeploy.Rollout != nil && j.LatestDeploy.Rollout.Back == number
+	if isReturning := undoesRollout && j.RolledBack != nil; isReturning {
+		return nil, errors.New(j.RolledBack.Message)
+	}
 	if d := deployInProgress(j); d != nil && !undoesRollout && !isChecked(form, "replace") {
 		return nil, fmt.Errorf("deploy %d is in progress: wait for it, or choose to supersede it", d.Number)
 	}

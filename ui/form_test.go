@@ -200,6 +200,35 @@ func TestScale_StaysTemporaryUnlessEdited(t *testing.T) {
 	require.Equal(t, "scale to 0", j.Timed[0].Revert)
 }
 
+func TestForms_KeepAColleaguesChangeTemporary(t *testing.T) {
+	t.Parallel()
+	s, c := newSiteWithPendingJob(t, 0)
+	b, path := s.browse(), "/ui/jobs/"+pendingJob+"/do/"
+	scale, pause := b.open(path+"scale"), b.open(path+"pause")
+	_, err := c.ScaleJobFor(t.Context(), pendingJob, 3, time.Hour, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, b.send(b.send(scale, nil), nil).text, "Scaled")
+	_, err = c.PauseJobFor(t.Context(), pendingJob, "incident 7", time.Hour, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, b.send(b.send(pause, nil), url.Values{"reason": {"incident 8"}}).text, "Paused")
+	j, err := c.Job(t.Context(), pendingJob)
+	require.NoError(t, err)
+	require.Len(t, j.Timed, 2)
+}
+
+func TestRollback_SaysThatItIsAlreadyUnderWay(t *testing.T) {
+	t.Parallel()
+	const job = "/jobs/web/prod/shop"
+	text := renderOver(t, "/ui"+job+"/do/rollback?to=3", map[string]any{
+		"/v1" + job + "/deploys/3": api.Deploy{Number: 3},
+		"/v1" + job: api.Job{Job: "web/prod/shop", Actions: api.Actions{"roll-back"},
+			RolledBack:   &api.RolledBack{Message: "it is already returning to deploy 3"},
+			LatestDeploy: &api.Deploy{Number: 4, Rollout: &api.Rollout{Back: 3}}},
+	})
+	require.Contains(t, text, "is already returning to deploy 3")
+	require.NotContains(t, text, "Returns to deploy")
+}
+
 func TestRollback_AsksBeforeItSupersedesADeploy(t *testing.T) {
 	t.Parallel()
 	s, c := newOpenSite(t)
