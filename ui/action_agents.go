@@ -35,7 +35,9 @@ type holdOp struct {
 }
 
 func holdOps() []holdOp {
-	duration := durationField("for", "For", "Activates the agents after this time.")
+	const volumesStay = "An instance with persistent volumes cannot move."
+	duration := durationField("for", "For", "Activates the agents after this time. "+
+		"Without one, a repeated request keeps the end that it had.")
 	deadline := durationField("deadline", "Deadline", "Stops the remaining tasks after this time.")
 	return []holdOp{
 		{name: "freeze", label: "Freeze", verb: "Froze", send: (*client.Client).FreezeAgents,
@@ -44,10 +46,12 @@ func holdOps() []holdOp {
 		{name: "drain", label: "Drain", verb: "Started to drain", drains: true, send: (*client.Client).DrainAgents,
 			fields: []field{reasonField(), duration, deadline},
 			explain: "A drained agent gets no new tasks, and its tasks are moved. " +
-				"Replacements of a service's instances start first, and as many keep serving as their job wants."},
+				"Replacements of a service's instances start first, and as many keep serving as their job wants. " +
+				volumesStay},
 		{name: "decommission", label: "Decommission", verb: "Started to decommission", drains: true,
 			send: (*client.Client).DecommissionAgents, fields: []field{reasonField(), deadline},
-			explain: "Drains an agent permanently: it gets no new tasks until another has taken its place."},
+			explain: "Drains an agent permanently: it gets no new tasks until another has taken its place. " +
+				volumesStay},
 		{name: "activate", label: "Activate", verb: "Activated", send: (*client.Client).ActivateAgents,
 			explain: "Ends a freeze, a drain or a decommission. The agent gets new tasks again."},
 	}

@@ -105,7 +105,8 @@ func releaseQuarantineAction() *action {
 // stepDownAction takes no idempotency key. Its basis keeps a repetition from deposing the next leader.
 func stepDownAction() *action {
 	return &action{name: "step-down", operation: "step-down", label: "Hand over leadership", danger: true,
-		explain: "Another scheduler leads within a second. Tasks keep running, and the leader stays as a standby.",
+		explain: "A standby leads within a second. Tasks keep running, and the leader stays as a standby.",
+		warn:    warnWithoutStandby,
 		basis: func(v *visit, _ url.Values) (subject, error) {
 			s, err := v.Scheduler(v.ctx())
 			if err != nil {
@@ -117,4 +118,13 @@ func stepDownAction() *action {
 			_, err := v.StepDown(v.ctx())
 			return result{text: "Handed over the leadership."}, err
 		}}
+}
+
+func warnWithoutStandby(v *visit) []string {
+	all, err := v.Schedulers(v.ctx())
+	isStandby := func(s api.Scheduler) bool { return s.Role == api.RoleStandby && s.Unreachable == "" }
+	if err != nil || slices.ContainsFunc(all, isStandby) {
+		return nil
+	}
+	return []string{"No standby responds, so nobody leads until this scheduler is elected again."}
 }

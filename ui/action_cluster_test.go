@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,4 +43,17 @@ func TestQuarantine_IsShownAndReleased(t *testing.T) {
 	p := b.submit(at+"/ui/do/release?kind=job&name="+job, nil)
 	require.Contains(t, p.text, "Released "+job+".")
 	require.NotContains(t, p.text, "it failed")
+}
+
+func TestStepDown_SaysIfNobodyCanTakeOver(t *testing.T) {
+	t.Parallel()
+	for unreachable, want := range map[string]bool{"": false, "connection refused": true} {
+		text := renderOver(t, "/ui/schedulers/do/step-down", map[string]any{
+			"/v1/scheduler": api.Scheduler{},
+			"/v1/schedulers": api.Page[api.Scheduler]{Items: []api.Scheduler{
+				{Role: api.RoleLeader}, {Role: api.RoleStandby, Unreachable: unreachable},
+			}},
+		})
+		require.Equal(t, want, strings.Contains(text, "No standby responds"), text)
+	}
 }

@@ -1,8 +1,8 @@
 package ui
 
 import (
-	"errors"
 	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -67,11 +67,13 @@ func notifyAction() *action {
 			slices.Sort(q.Types)
 			q.Types = slices.Compact(q.Types)
 			switch {
+			case q.Format == "" && !strings.Contains(q.URL, "://"):
+				return result{}, fieldError{"url", "enter email addresses, or a URL"}
 			case q.Format == "":
 				return result{}, fieldError{"format",
 					"the URL is neither Slack's nor Teams': choose which messages it accepts"}
 			case len(q.Types) == 0:
-				return result{}, errors.New("choose what the messages are about")
+				return result{}, fieldError{api.Topics()[0].Name, "choose what the messages are about"}
 			}
 			created, err := v.CreateWebhook(v.ctx(), q, in.options())
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 )
 
@@ -34,4 +35,19 @@ func TestNotify_FromAPage(t *testing.T) {
 	require.NotContains(t, p.text, "/hooks/x", "whoever knows the address can write there")
 	p = b.submit(p.url+"/do/remove", nil)
 	require.Contains(t, p.text, "There are no webhooks")
+}
+
+func TestNotify_BlamesAnAddressThatIsNoURL(t *testing.T) {
+	t.Parallel()
+	s, _ := newOpenSite(t)
+	p := s.browse().submit("/ui/webhooks/do/notify", url.Values{"url": {"nonsense"}, "team": {"web"}})
+	require.Regexp(t, `name="url" value="nonsense"[^>]*><span class="invalid">`, p.text)
+}
+
+func TestEnableWebhook_SkipsNoEventUnlessAsked(t *testing.T) {
+	t.Parallel()
+	markup := renderOver(t, "/ui/webhooks/w1/do/enable", map[string]any{
+		"/v1/webhooks/w1": api.Webhook{State: api.WebhookDisabled, Actions: api.Actions{"enable-webhook"}},
+	})
+	require.Equal(t, "yes", formOf(page{markup: markup}).Get("replay"))
 }

@@ -16,8 +16,7 @@ func (s *Server) addVolumeActions() {
 		volumeAction("abandon", "Abandon", "Abandoned", (*client.Client).AbandonVolume,
 			"Stops the instance, and starts it with empty volumes, if possible on another agent. "+
 				"The old data is kept, and you can reattach it."),
-		volumeAction("reattach", "Reattach", "Reattached", (*client.Client).ReattachVolume,
-			"Restarts the instance on this volume, and abandons the volumes that it has got since."),
+		reattachAction(),
 		volumeAction("accept", "Accept", "Accepted", (*client.Client).AcceptVolume,
 			"Starts the job's spec on data that a deploy has opened which the scheduler does not know of."),
 		chooseMachineAction(),
@@ -32,7 +31,7 @@ func volumeBasis(v *visit, _ url.Values) (subject, error) {
 	if err != nil {
 		return subject{}, err
 	}
-	return subject{Name: volume.Describe(), confirmation: volume.Job, Facts: []fact{
+	return subject{Name: volume.Describe(), confirmation: volume.Job, object: volume, Facts: []fact{
 		{"ID", volume.ID},
 		{"State", withRemark(string(volume.State), volume.Orphaned)},
 		{"Used by", factIf(volume.Task != "", "a task")},
@@ -54,6 +53,33 @@ func volumeAction(name, label, verb string, change volumeChange, explain string)
 			_, err := change(v.Client, v.ctx(), v.query("volume"), in.subject.confirmation, in.options())
 			return result{text: verb + " " + in.subject.Name + "."}, err
 		}}
+}
+
+func reattachAction() *action {
+	a := volumeAction("reattach", "Reattach", "Reattached", (*client.Client).ReattachVolume,
+		"Restarts the instance on this volume, and abandons the volumes that it has got since.")
+	a.basis = reattachBasis
+	return a
+}
+
+// reattachBasis also has the volumes that the instance would give up.
+func reattachBasis(v *visit, values url.Values) (subject, error) {
+	s, err := volumeBasis(v, values)
+	if err != nil {
+		return s, err
+	}
+	volume := s.object.(*api.PersistentVolume)
+	all, err := readAll(func(cursor string, limit int) (*api.Page[api.PersistentVolume], error) {
+		return v.Volumes(v.ctx(), client.VolumeFilter{Job: volume.Job, Cursor: cursor, Limit: limit})
+	})
+	var replaced []string
+	for _, other := range all {
+		if volume.Abandoned && !other.Abandoned && other.Instance == volume.Instance {
+			replaced = append(replaced, withRemark(other.ID, other.Describe()))
+		}
+	}
+	s.Facts = append(s.Facts, fact{"Replaces", strings.Join(replaced, ", ")})
+	return s, err
 }
 
 // chooseMachineAction reattaches a volume on one of the machines that have it.

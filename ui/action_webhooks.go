@@ -32,7 +32,8 @@ func (s *Server) addWebhookActions() {
 			}},
 		&action{name: "enable", operation: "enable-webhook", label: "Enable", basis: webhookBasis,
 			explain: "Delivers events again.",
-			fields:  staticFields(field{Name: "replay", Label: "Also those since it was disabled", Type: "checkbox"}),
+			fields: staticFields(field{Name: "replay", Label: "Start where it stopped", Type: "checkbox", Value: "yes",
+				Help: "Otherwise it skips the events that were waiting, and those since it was disabled."}),
 			do: func(v *visit, in submission) (result, error) {
 				_, err := v.EnableWebhook(v.ctx(), v.arg("webhook"), isChecked(in.Values, "replay"), in.options())
 				return result{text: "Enabled the webhook."}, err
@@ -67,7 +68,7 @@ func testWebhook(v *visit, _ submission) (result, error) {
 		return result{}, err
 	}
 	if !t.Delivered {
-		return result{}, errors.New(withRemark("the test failed: "+t.Error, t.Body))
+		return result{}, errors.New("the test failed: " + t.Error)
 	}
 	return result{text: fmt.Sprintf("The consumer responded with %d after %s.", t.Status, t.Took)}, nil
 }
