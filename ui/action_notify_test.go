@@ -37,11 +37,16 @@ func TestNotify_FromAPage(t *testing.T) {
 	require.Contains(t, p.text, "There are no webhooks")
 }
 
-func TestNotify_BlamesAnAddressThatIsNoURL(t *testing.T) {
+func TestNotify_PutsErrorsBesideTheirFields(t *testing.T) {
 	t.Parallel()
 	s, _ := newOpenSite(t)
 	p := s.browse().submit("/ui/webhooks/do/notify", url.Values{"url": {"nonsense"}, "team": {"web"}})
 	require.Regexp(t, `name="url" value="nonsense"[^>]*><span class="invalid">`, p.text)
+
+	form := url.Values{"url": {"https://hooks.slack.com/services/x"}, "team": {"web"}, "format": {"slack"}}
+	b := s.browse()
+	p = b.read(b.PostForm(p.url, form))
+	require.Regexp(t, `aria-invalid="true">[^<]*</label><p class="invalid">Choose what`, p.text)
 }
 
 func TestEnableWebhook_SkipsNoEventUnlessAsked(t *testing.T) {
