@@ -41,6 +41,7 @@ func TestUI_FollowsAGroupAndKeepsAnOvertakenEdit(t *testing.T) {
 	b.AwaitText("in the order of their deploys")
 	b.Click("Cancel and roll back")
 	b.Do("confirm", chromedp.Click("dialog button.danger"))
+	b.AwaitText("Cancelled the group.")
 	b.AwaitText("rolled back")
 
 	w.Must("scale", w.JobName("second"), "1")

@@ -75,7 +75,12 @@ func (b *Tab) Do(desc string, steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-func (b *Tab) Open(path string) { b.Helper(); b.Do("open "+path, chromedp.Navigate(b.url+path)) }
+// Open loads a page. It first waits for a form that is being sent, whose redirect would abort that.
+func (b *Tab) Open(path string) {
+	b.Helper()
+	b.AwaitTrue(`!document.querySelector("form[aria-busy=true]")`)
+	b.Do("open "+path, chromedp.Navigate(b.url+path))
+}
 
 // readText fails while the tab navigates.
 func (b *Tab) readText() (string, error) {
