@@ -204,7 +204,7 @@ func TestExecInDocker_ThroughAStandbySurvivesTheLeader(t *testing.T) {
 	require.NoError(t, cat.Start())
 	fmt.Fprintln(input, "before")
 	p.AwaitLine(out, "before")
-	require.Contains(t, p.output("audit", "--operation", "exec-task"), "cat")
+	require.Contains(t, p.output("audit", "list", "--operation", "exec-task"), "cat")
 
 	require.NoError(t, p.leader.End(p.Ctx, syscall.SIGTERM))
 	require.Equal(t, "new\n", p.output("exec", job+"/0", "--", "sh", "-c", "echo new"))
