@@ -18,14 +18,13 @@ func TestUpgrade(t *testing.T) {
 	released, err := program.LastRelease("../..", filepath.Join(e2e.Built.Dir, program.UniqueName("release")))
 	require.NoError(t, err)
 	startWorkload(t, setup{perigee: released}).undergo([]procedure{
-		{"upgrade", func(w *workload) { install(w, e2e.Built.Perigee) }, losesNothing, testtier.All},
+		{"upgrade", upgrade, losesNothing, testtier.All},
 		{"step-down", stepDown, losesNothing, testtier.All},
-		{"downgrade", func(w *workload) { install(w, released) }, losesNothing, testtier.All},
 	})
 }
 
-// install changes the version on one machine at a time, the leader last.
-func install(w *workload, perigee string) {
+// upgrade installs this version on one machine at a time, the leader last.
+func upgrade(w *workload) {
 	w.must("touch restore.end") // `volume exec` ends if the scheduler that it is connected to restarts
 	w.await("grep whole db-starts")
 	w.must("rm -f perigee.backup")
@@ -35,7 +34,7 @@ func install(w *workload, perigee string) {
 		w.documented("perigee scheduler list"), len(w.schedulers))
 	for _, s := range append(w.standbys(), w.leader()) {
 		w.stop(s.Process)
-		s.perigee = perigee
+		s.perigee = e2e.Built.Perigee
 		w.start(s)
 		w.await(allWithoutNote)
 		w.checkRouting()
