@@ -55,14 +55,14 @@ func TestUI_OnAPhone(t *testing.T) {
 func TestManual_FollowsTheThemeAndKeepsItsQuery(t *testing.T) {
 	b := chromium.NewTab(t, e2e.Begin(t).URL)
 	b.Open("/ui/history?job=shop")
-	chromium.Value[any](b, `document.querySelector('[name=theme][value=dark]').click()`)
+	b.Leave(`document.querySelector('[name=theme][value=dark]').click()`)
 	b.AwaitTrue(`document.documentElement.dataset.theme === 'dark' && location.search === '?job=shop'`)
 	b.Open("/docs/")
 	b.AwaitTrue(`getComputedStyle(document.documentElement).colorScheme === 'dark'`)
 	b.Do("search", chromedp.SendKeys("header input", "canary"))
 	b.AwaitTrue(`/canar/i.test(document.querySelector('#search-results a')?.href)`)
-	chromium.Value[any](b, `document.querySelector('#search-results a').click()`)
+	b.Leave(`document.querySelector('#search-results a').click()`)
 	b.AwaitTrue(`location.pathname !== '/docs/'`)
-	chromium.Value[any](b, `history.back()`)
+	b.Leave(`history.back()`)
 	b.AwaitTrue(`location.search === '?q=canary' && document.querySelector('#search-results a') !== null`)
 }

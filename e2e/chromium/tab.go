@@ -163,6 +163,16 @@ func Value[T any](b *Tab, js string) T {
 	return v
 }
 
+// Leave runs a script that makes the tab navigate. The new page may come before the script's result, so the caller
+// has to wait for that page.
+func (b *Tab) Leave(js string) {
+	b.Helper()
+	_, err := chromedp.Run(b.Ctx, chromedp.Evaluate[any](js))
+	if err != nil {
+		require.ErrorContains(b, err, "Inspected target navigated", "%s", js)
+	}
+}
+
 // AwaitTrue waits until an expression is true, on this page or on one that the tab navigates to.
 func (b *Tab) AwaitTrue(js string) {
 	b.Helper()
