@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
@@ -40,7 +41,7 @@ func (k JobKey) Scope() string {
 // deploying a large workflow.
 func isJobPart(s string) bool {
 	invalid := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' }
-	return s != "" && len(s) <= 63 && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, invalid)
+	return s != "" && len(s) <= MaxJobSegment && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, invalid)
 }
 
 // CheckJobPattern returns an error if a job pattern does not have three segments, since it would match nothing.
@@ -55,6 +56,20 @@ func CheckJobPattern(pattern string) error {
 	}
 	return fmt.Errorf("%q is not a job pattern: write it as team/stage/name, where each part may contain *: %s",
 		strict.Shorten(pattern), strict.Shorten(example))
+}
+
+// MatchesJob reports whether a valid pattern selects a job, or the job that it is a part of: see PartKey.
+func MatchesJob(pattern, job string) bool {
+	for {
+		if isMatch, _ := path.Match(pattern, job); isMatch {
+			return true
+		}
+		end := strings.LastIndex(job, "--")
+		if end < strings.LastIndex(job, "/") || end < 0 {
+			return false
+		}
+		job = job[:end]
+	}
 }
 
 // ParseJobKey splits "team/stage/name". The error says which part is invalid and what is allowed.

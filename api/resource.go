@@ -336,6 +336,14 @@ type Agent struct {
 	HeldFor []Holder `json:"held_for,omitempty"`
 	// Hold on the agent; absent unless the agent is frozen or drained.
 	Hold *AgentHold `json:"hold,omitempty"`
+	// Dedications that apply to the agent. Each of them must admit a job.
+	Dedications []Dedication `json:"dedications,omitempty"`
+	// Tasks that were there before the agent was dedicated, as far as the caller may see them.
+	Intruders []Intruder `json:"intruders,omitempty"`
+	// Parts of `total` that are reserved for the scheduler's `mesos.roles`.
+	Roles []RoleReservation `json:"roles,omitempty"`
+	// What other frameworks have there; absent if they have nothing.
+	Others *OtherFrameworks `json:"others,omitempty"`
 	// Why no new tasks are placed on the agent; absent when they may be.
 	Barred string `json:"barred,omitempty"`
 	// Why the agent may be broken, and gets tasks only as a last resort; absent for most agents.

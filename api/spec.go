@@ -151,6 +151,12 @@ type Spec struct {
 
 	// Conditions on an agent's attributes and its `host`, such as `rack = r1`. An agent must meet all of them.
 	Constraints []string `json:"constraints,omitempty" mask:"none" restart:"yes"`
+	// Whether the job runs only on agents that an operator has dedicated to it. A constraint that selects such agents
+	// by their host or attribute also lets it run there.
+	Dedicated bool `json:"dedicated,omitempty" otherwise:"tolerations,node_pool" restart:"yes"`
+	// A Mesos role that the scheduler's `mesos.roles` lists for this job, such as `slave_public`. The job runs only on
+	// agents with a reservation for that role.
+	MesosRole string `json:"mesos_role,omitempty" otherwise:"role,required_role" mask:"none" restart:"yes"`
 	// Soft constraints. Agents that meet more of them are preferred, and earlier ones break ties. `spread` takes
 	// precedence, and running tasks do not move.
 	Prefer []string `json:"prefer,omitempty" mask:"none" restart:"yes"`

@@ -291,6 +291,11 @@ func (p *problems) checkPlacement(parser *constraint.Parser, s Spec) {
 		p.checkAttribute(at, name)
 		p.checkRange(at, s.Limits[name], 1, MaxInstances)
 	}
+	if s.MesosRole != "" {
+		if err := CheckMesosRole(s.MesosRole); err != nil {
+			p.add("mesos_role", s.MesosRole, "%v", err)
+		}
+	}
 	p.checkPrefer(parser, s.Prefer)
 	p.checkSpread(s)
 	p.checkMinShare(parser, s.MinShare)

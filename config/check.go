@@ -27,7 +27,6 @@ func (c *checker) require(ok bool, path, format string, args ...any) {
 }
 
 var (
-	roleName     = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*(/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$`)
 	userName     = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
 	reservedPath = lazyregexp.New(`^/(ui|v1)(/|$)`)
 	displayName  = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9_. -]{0,62}[A-Za-z0-9])?$`)
@@ -46,8 +45,7 @@ func (s *Server) validate() []Problem {
 	c.checkJournal(s.Journal)
 	c.checkMaster(s.Mesos.Master)
 	c.checkZooKeeperTLS(s)
-	c.require(roleName().MatchString(s.Mesos.Role), "mesos.role",
-		"%q is not a role: letters, digits, _, . and -, in parts separated by /", s.Mesos.Role)
+	c.checkRoles(s.Mesos)
 	c.require(displayName().MatchString(s.Mesos.FrameworkName), "mesos.framework_name",
 		"%q must be 1 to 64 letters, digits, spaces, _, . and -", s.Mesos.FrameworkName)
 	c.checkUser("mesos.user", s.Mesos.User)

@@ -128,6 +128,7 @@ type Journal struct {
 type Mesos struct {
 	Master          string       `yaml:"master" secret:"password" default:"127.0.0.1:5050" help:"Mesos masters, as host:port,host:port or zk://host:port,host:port/path. For a protected path in ZooKeeper, zk://user:password@…."`
 	Role            string       `yaml:"role" default:"perigee" help:"Mesos role whose resources Perigee uses. Give it a role of its own: in a shared one, a large cluster needs frequent implicit reconciliations, which block the master."`
+	Roles           string       `yaml:"roles" unset:"none" help:"Further Mesos roles, and the jobs that may name each in their field mesos_role: JOBS=ROLE, separated by commas. No other job uses the reservations of these roles. For example edge/prod/*=slave_public. See docs/operators/dedicated-agents.md."`
 	FrameworkName   string       `yaml:"framework_name" default:"perigee" help:"Name of the framework in the Mesos web UI."`
 	User            string       `yaml:"user" unset:"the scheduler's own user" help:"User that executors run as: root, so that each task can run as its job's user, or one user for all tasks. It must exist on every agent. Mesos does not let it change during a framework's lifetime."`
 	Principal       string       `yaml:"principal" unset:"none" help:"Principal for HTTP basic authentication with masters and agents. Mesos does not let it change during a framework's lifetime."`

@@ -32,7 +32,7 @@ func (j *Job) ReportSecrets(origins map[string]string) {
 // has the names that the advice for other fields has taken.
 func (j *Job) secretAdvice(path, variable string, advised map[string]bool) string {
 	team, stage, job := api.JobKey(j.Spec.Job).Split()
-	stored := NormalizeName(stage + "-" + job) // a team's secrets have no stages
+	stored := api.NormalizeName(stage + "-" + job) // a team's secrets have no stages
 	const (
 		store     = "before you commit the file, store it with `perigee secret set %[1]s/%[2]s %[3]s=-`, "
 		toSecrets = " to `secrets` (create `secrets` if missing)"

@@ -72,6 +72,11 @@ type Constraint struct {
 // Name returns the attribute that the constraint tests. For hostname, it returns host.
 func (c Constraint) Name() string { return c.name }
 
+// NeedsAttribute reports whether only agents with the attribute can meet the constraint.
+func (c Constraint) NeedsAttribute() bool {
+	return c.op != notEqual && c.op != notIn && c.op != notMatches && c.op != lacks
+}
+
 // Match reports whether an agent meets the constraint.
 func (c Constraint) Match(agent Attributes) bool {
 	value, ok := agent.Attribute(c.name)

@@ -118,7 +118,7 @@ func (t *translator) reportTemplates() {
 }
 
 // keySegment converts an Aurora name to a segment of a job key. A name of only dots and dashes becomes "unnamed".
-func keySegment(old string) string { return cmp.Or(migrate.NormalizeName(old), "unnamed") }
+func keySegment(old string) string { return cmp.Or(api.NormalizeName(old), "unnamed") }
 
 // setKind sets the job's kind, schedule and instances, and its user, owners and labels.
 func (t *translator) setKind() {

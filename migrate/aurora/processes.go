@@ -240,7 +240,7 @@ func (t *translator) setFailurePolicy(main *node, k task) {
 // processName returns a valid, unused name for a sidecar or hook, and adds it to taken.
 func processName(old string, taken map[string]bool) string {
 	const limit = 32
-	name := migrate.NormalizeName(strings.Map(func(r rune) rune {
+	name := api.NormalizeName(strings.Map(func(r rune) rune {
 		if r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
 			return r
 		}

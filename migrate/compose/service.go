@@ -41,7 +41,7 @@ var notInNames = lazyregexp.New(`[^a-z0-9]+`)
 
 // normalize converts a name to a segment of a job key. Capitals start no new word, since DNS ignores case.
 func normalize(name string) string {
-	return cmp.Or(migrate.NormalizeName(notInNames().ReplaceAllString(strings.ToLower(name), "-")), "unnamed")
+	return cmp.Or(api.NormalizeName(notInNames().ReplaceAllString(strings.ToLower(name), "-")), "unnamed")
 }
 
 func (p *project) newService(c types.ServiceConfig) *service {

@@ -5,15 +5,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
-	"github.com/perigee-sched/perigee/migrate"
 )
 
 var notInNames = lazyregexp.New(`[^A-Za-z0-9]+`)
 
 // jobName converts an ID to the last segment of a job key: /shop/web becomes shop-web.
 func jobName(id string) string {
-	return cmp.Or(migrate.NormalizeName(notInNames().ReplaceAllString(id, "-")), "unnamed")
+	return cmp.Or(api.NormalizeName(notInNames().ReplaceAllString(id, "-")), "unnamed")
 }
 
 // maxShortName is the length of a short name without its number. A workflow and its task have 61 characters together.

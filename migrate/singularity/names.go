@@ -1,6 +1,6 @@
 package singularity
 
-import "github.com/perigee-sched/perigee/migrate"
+import "github.com/perigee-sched/perigee/api"
 
 const (
 	// LabelPrefix begins the names of all labels that describe a request or its deploy.
@@ -13,4 +13,4 @@ const (
 )
 
 // JobName returns the name of the job for a request: TestService and test_service both become test-service.
-func JobName(id string) string { return migrate.NormalizeName(id) }
+func JobName(id string) string { return api.NormalizeName(id) }

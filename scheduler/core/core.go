@@ -41,6 +41,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.volumes.armTimer()
 	c.offers.adjustOffers()
 	c.master.maybeListEarly()
+	c.master.followVolumeRoles()
 	c.finish()
 	return c.ready
 }
@@ -60,6 +61,11 @@ func (c *Core) apply(e Input) {
 		c.services.rebalanceAll() // no service was checked without a subscription
 	case Disconnected:
 		c.master.handleDisconnected(e.Reason)
+		if e.RefusesRoles {
+			c.master.handleRoleRefusal(e.Reason)
+		}
+	case RolesUpdated:
+		c.master.handleRolesUpdated(e)
 	case Offers:
 		c.placer.AddOffers(e.Offers)
 		c.master.handleOffers(e.Offers)
@@ -89,6 +95,7 @@ func (c *Core) apply(e Input) {
 		c.master.handleResponded(e)
 	case ListingAgents:
 		c.census.beginListing()
+		c.placer.BeginListing()
 		c.listing.startedAt = c.now
 	case Agents:
 		if c.placer.SyncAgents(e.Agents) {
@@ -188,6 +195,8 @@ func (c *Core) fireTimers() {
 			c.jobs.revertExpired(t.job)
 		case timerReconcile:
 			c.master.continueRound()
+		case timerRoles:
+			c.master.checkRoles()
 		case timerGrace:
 			c.master.handleGraceTimer()
 		case timerIdempotency:
@@ -253,6 +262,7 @@ func (c *Core) beginLeading(e Elected) {
 			RecordVersion: record.Version}
 	}
 	c.seq = c.cluster.SequenceThrough
+	c.placer.ClusterLabel = c.clusterLabel()
 	cluster := c.editCluster()
 	if len(cluster.Secret) == 0 {
 		cluster.Secret = e.Secret

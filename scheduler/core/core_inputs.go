@@ -39,7 +39,17 @@ type Subscribed struct {
 }
 
 // Disconnected reports that the subscription ended, which invalidates all offers.
-type Disconnected struct{ Reason string }
+type Disconnected struct {
+	Reason string
+	// RefusesRoles means that Mesos has refused the SUBSCRIBE because of one of its roles.
+	RefusesRoles bool
+}
+
+// RolesUpdated is the response to UpdateRoles.
+type RolesUpdated struct {
+	Roles   []string // those of the call
+	Refusal string   // Mesos's reason if nothing has changed, otherwise ""
+}
 
 // Offers has new offers.
 type Offers struct{ Offers []placement.Offer }
@@ -87,7 +97,7 @@ type Agents struct {
 	// unless an operator has marked them as gone: then it reports nothing about their tasks until another master leads
 	// (MESOS-9739).
 	Overdue []string
-	// Quotas are Mesos's limits for the framework's role.
+	// Quotas are Mesos's limits for the framework's roles.
 	Quotas []placement.Quota
 	// OfferTimeout is the master's --offer_timeout in ms; 0 if it has none, or does not tell.
 	OfferTimeout int64
@@ -133,6 +143,7 @@ func (Elected) isInput()        {}
 func (Connecting) isInput()     {}
 func (Subscribed) isInput()     {}
 func (Disconnected) isInput()   {}
+func (RolesUpdated) isInput()   {}
 func (Offers) isInput()         {}
 func (Rescinded) isInput()      {}
 func (Update) isInput()         {}

@@ -140,6 +140,8 @@ func (l *loader) add(key string, m Record) {
 		c.holds.byHost[m.Host] = &hostHold{entry: entryOf(m)}
 	case *record.AreaHold:
 		c.holds.areas[m.Area] = &areaHold{entryOf(m)}
+	case *record.Dedication:
+		c.placer.SetDedication(m.Selector, m)
 	case *record.Stop:
 		c.state.stops[api.Work(m.What)] = m
 	case *record.Volume:
@@ -428,7 +430,8 @@ func newCore(cfg Config) *Core {
 	c.census = census{state: s, known: map[string]*record.Agent{}}
 	s.placer = placement.New(func(id string) *record.Agent { return c.census.known[id] })
 	s.placer.OnSearch = func(t placement.Task) { s.trace.task(t.(*task), Placing) }
-	c.offers = offers{state: s, suppressed: true}
+	c.offers = offers{state: s, roleOffers: roleOffers{suppressed: true}, deployingIn: map[string]int{},
+		rebalanceUntil: map[string]int64{}}
 	c.tasks = tasks{state: s, offers: &c.offers, retention: &c.retention}
 	c.preemption = preemption{state: s, tasks: &c.tasks, census: &c.census}
 	s.placer.ExpectsRoomUntil = s.expectsRoomUntil
@@ -458,10 +461,12 @@ func newCore(cfg Config) *Core {
 	c.balancers = balancers{state: s, tasks: &c.tasks, rollouts: &c.rollouts}
 	c.holds = holds{state: s, offers: &c.offers, tasks: &c.tasks, services: &c.services, census: &c.census,
 		byHost: map[string]*hostHold{}, areas: map[string]*areaHold{}}
+	c.dedications = dedications{state: s}
 	c.quotas = quotas{state: s, records: map[string]*record.Quota{}}
 	c.volumes = volumes{state: s, offers: &c.offers, tasks: &c.tasks, quotas: &c.quotas}
 	s.placer.Reserver, s.placer.Preempts = &c.volumes, cfg.PreemptAfter > 0
-	s.placer.Headroom = placement.NeedsOf(OneOffSpec("")).Plus(cfg.Overhead)
+	s.placer.Headroom = placement.NeedsOf(OneOffSpec(nil)).Plus(cfg.Overhead)
+	s.placer.Overhead = cfg.Overhead
 	s.placer.ProductionStages = s.cfg.Production
 	c.secrets = secrets{s}
 	c.users = users{s}
@@ -501,6 +506,7 @@ func newCore(cfg Config) *Core {
 		runs: &c.runs, workflows: &c.workflows, pools: &c.pools, services: &c.services, rollouts: &c.rollouts,
 		holds: &c.holds, stops: &c.stops, quotas: &c.quotas, secrets: &c.secrets, jobs: &c.jobs, deploys: &c.deploys,
 		groups: &c.groups, webhooks: &c.webhooks, tokens: &c.tokens, volumes: &c.volumes, identities: &c.identities,
-		oneOffs: &c.oneOffs, idempotency: idempotency{replies: map[string]*record.IdempotentReply{}}}
+		dedications: &c.dedications, oneOffs: &c.oneOffs,
+		idempotency: idempotency{replies: map[string]*record.IdempotentReply{}}}
 	return c
 }

@@ -18,8 +18,10 @@ type Observed struct {
 	Master       string
 	// Agents are sorted by host name, then id.
 	Agents []placement.Status
-	// Quotas are Mesos's limits for the framework's role.
+	// Quotas are Mesos's limits for the framework's roles.
 	Quotas []placement.Quota
+	// RoleRefusal is empty if Mesos has accepted all roles.
+	RoleRefusal RoleRefusal
 	// Budgets has the budgets of all teams, also of those without a quota.
 	Budgets map[BudgetKey]placement.Budget
 	// Production lists the stages whose jobs are production.
@@ -92,6 +94,7 @@ func (c *Core) Observe() *Observed {
 		o.Pinned = c.placer.PinnedReasons()
 	}
 	o.Flow = c.flowStatus()
+	o.RoleRefusal = RoleRefusal{Roles: c.placer.RefusedRoles, Reason: c.master.roles.refusal}
 	if c.offers.deploying > 0 && (c.offers.throttledAt != 0 || len(c.mesos.stalls) > 0) {
 		o.DeadlineStarts = c.deadlineStarts()
 	}

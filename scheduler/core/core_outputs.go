@@ -52,9 +52,16 @@ type Call interface{ isCall() }
 // Subscribe opens the event stream. FrameworkID is "" the first time.
 type Subscribe struct {
 	FrameworkID string
-	Suppressed  bool
+	Suppressed  bool     // of the scheduler's own role
+	Roles       []string // further ones, which start suppressed
 	// ListAfter is how long after SUBSCRIBED to list the agents, in ms, unless ListAgents comes first.
 	ListAfter int64
+}
+
+// UpdateRoles changes the further roles of the subscription. The response is one RolesUpdated, unless that ends first.
+type UpdateRoles struct {
+	Roles        []string
+	Unsuppressed []string // all others are suppressed; "" is the scheduler's own
 }
 
 // Accept launches tasks on one agent, using all of Offers. Mesos may re-offer the rest immediately.
@@ -153,16 +160,17 @@ type Reconcile struct{ Tasks []TaskAgent }
 // TaskAgent names a task and where it runs.
 type TaskAgent struct{ Task, Agent string }
 
-// Suppress stops offers.
-type Suppress struct{}
+// Suppress stops the offers in a role, which is "" for the scheduler's own.
+type Suppress struct{ Role string }
 
-// Revive requests offers, including declined ones.
-type Revive struct{}
+// Revive requests offers in a role, including declined ones.
+type Revive struct{ Role string }
 
 // ListAgents requests ListingAgents and Agents soon.
 type ListAgents struct{}
 
 func (Subscribe) isCall()      {}
+func (UpdateRoles) isCall()    {}
 func (Accept) isCall()         {}
 func (Decline) isCall()        {}
 func (RespondInverse) isCall() {}

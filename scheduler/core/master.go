@@ -22,10 +22,12 @@ func (m *master) handleConnecting() {
 	leader.Subscriptions++
 	m.writeLeader(leader)
 	m.handleDisconnected("the scheduler subscribes to Mesos again")
-	m.offers.suppressed = !m.offers.hasDemand()
+	m.offers.suppressed = !m.offers.hasDemand("")
+	m.offers.further = nil
 	listAfter := m.firstListDelay()
 	m.mesos.listDeferred = listAfter > 0
-	m.call(Subscribe{FrameworkID: m.cluster.FrameworkId, Suppressed: m.offers.suppressed, ListAfter: listAfter})
+	m.call(Subscribe{FrameworkID: m.cluster.FrameworkId, Roles: m.rolesToRequest(), Suppressed: m.offers.suppressed,
+		ListAfter: listAfter})
 }
 
 // From manyAgents on, a new leader lists the agents a millisecond later for each agentsPerMilli.
@@ -62,6 +64,7 @@ func (m *master) handleSubscribed(e Subscribed) {
 	m.mesos.subscribed, m.mesos.since, m.mesos.master = true, m.now, e.Master
 	m.emit(&record.Event{Type: "scheduler.subscribed", Object: m.leader.Scheduler, Message: e.Master})
 	m.recordUnsubscribed(0)
+	m.acceptRoles(m.roles.requested)
 	m.touchRollouts()
 	m.runs.releaseHeldSchedules()
 	m.offers.large = largeLaunches{}

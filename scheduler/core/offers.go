@@ -185,10 +185,14 @@ func (o *offers) explainTask(t *task) string {
 // NotConnected is the pending reason while there is no subscription.
 const NotConnected = "the scheduler is not connected to a Mesos master"
 
-// hasDemand reports whether offers are useful now.
-func (o *offers) hasDemand() bool {
-	return !o.inRestoreGrace() &&
-		(o.placer.HasDemand() || o.storage.demand || len(o.pulls) > 0 || o.deploying > 0 || o.rebalanceUntil > o.now)
+// hasDemand reports whether offers in a role are useful now. The role is "" for the scheduler's own.
+func (o *offers) hasDemand(role string) bool {
+	if o.inRestoreGrace() {
+		return false
+	}
+	hasPull := slices.ContainsFunc(o.pulls, func(p pendingPull) bool { return p.role == role })
+	expectsTasks := o.deployingIn[role] > 0 || o.rebalanceUntil[role] > o.now
+	return expectsTasks || hasPull || o.storage.demand[role] || o.placer.HasDemand(role)
 }
 
 // adjustOffers requests offers while there is demand, and declines unused ones, so that other frameworks get them.
@@ -198,17 +202,19 @@ func (o *offers) adjustOffers() {
 	if !o.mesos.subscribed {
 		return
 	}
-	if !o.hasDemand() {
+	o.adjustFurtherRoles(freed)
+	if !o.hasDemand("") {
 		o.adjustIdle()
 		return
 	}
 	o.idleSince = 0
 	o.placer.WantsOffers = o.placer.WantsOffers || o.suppressed || freed && o.placer.Queued() > 0
-	if o.placer.WantsOffers && o.isReviveDue() {
+	if (o.placer.WantsOffers || o.hasFreedForOwnRole) && o.isReviveDue() {
 		o.placer.WantsOffers, o.suppressed, o.needsRevive, o.revivedAt = false, false, false, o.now
+		o.hasFreedForOwnRole = false
 		o.call(Revive{})
 	}
-	o.declineOlderThan(o.holdTime())
+	o.declineOlderThan(&o.roleOffers, o.holdTime())
 }
 
 // adjustIdle suppresses and declines offers once there has been no demand for a while.
@@ -217,7 +223,7 @@ func (o *offers) adjustIdle() {
 		o.idleSince = o.now
 	}
 	o.placer.WantsOffers = false
-	if o.suppressed && o.placer.NumOffering() == 0 {
+	if o.suppressed && !o.placer.IsOffering("") {
 		return
 	}
 	if !o.checkDue(o.idleSince + holdIdle) {
@@ -227,14 +233,14 @@ func (o *offers) adjustIdle() {
 			o.needsRevive, o.revivedAt = false, o.now
 			o.call(Revive{})
 		}
-		o.declineOlderThan(o.holdTime()) // intermittent demand must not hold offers forever
+		o.declineOlderThan(&o.roleOffers, o.holdTime()) // intermittent demand must not hold offers forever
 		return
 	}
 	if !o.suppressed {
 		o.suppressed = true
 		o.call(Suppress{})
 	}
-	o.declineOlderThan(0)
+	o.declineOlderThan(&o.roleOffers, 0)
 }
 
 // holdTime returns how long to hold offers while there is demand. Mesos drops a launch whose offer times out before
@@ -246,17 +252,17 @@ func (o *offers) holdTime() int64 {
 	return min(maxHold, (o.mesos.offerTimeout+1)/2)
 }
 
-// declineOlderThan declines all offers of agents that have had one for longer than hold.
-func (o *offers) declineOlderThan(hold int64) {
-	if hold > 0 && o.now < o.holdUntil {
-		o.checkDue(o.holdUntil) // the timer may have fired for something earlier
+// declineOlderThan declines a role's offers of the agents that have had one for longer than hold.
+func (o *offers) declineOlderThan(r *roleOffers, hold int64) {
+	if hold > 0 && o.now < r.holdUntil {
+		o.checkDue(r.holdUntil) // the timer may have fired for something earlier
 		return
 	}
-	ids, oldest := o.placer.ReleaseOffers(o.now - hold)
-	o.holdUntil = 0 // nothing is held: check again when offers come
+	ids, oldest := o.placer.ReleaseOffers(r.role, o.now-hold)
+	r.holdUntil = 0 // nothing is held: check again when offers come
 	if oldest != 0 {
-		o.holdUntil = oldest + hold
-		o.checkDue(o.holdUntil)
+		r.holdUntil = oldest + hold
+		o.checkDue(r.holdUntil)
 	}
 	if len(ids) > 0 {
 		decline := Decline{Offers: ids, RefuseSeconds: refuseSeconds}
@@ -285,13 +291,14 @@ func (o *offers) countDeploying(j *job) {
 	r := j.rollout
 	soon := r != nil && !j.rec.Paused && !j.rec.Removing && !j.gone && !r.rec.IsPaused() && !r.rec.PulseMissed &&
 		(r.rec.Phase == phaseMoving || r.rec.Phase == phaseRollingBack)
-	if soon == j.deploying {
-		return
+	if j.deploying {
+		o.deploying--
+		o.deployingIn[j.deployingIn]--
 	}
 	j.deploying = soon
 	if soon {
+		j.deployingIn = j.role()
 		o.deploying++
-	} else {
-		o.deploying--
+		o.deployingIn[j.deployingIn]++
 	}
 }

@@ -18,11 +18,16 @@ const PullOfferTimeout = 60_000
 
 type pendingPull struct {
 	PullImage
-	deadline int64 // Unix ms
+	role     string // of its job
+	deadline int64  // Unix ms
 }
 
 func (o *offers) enqueuePull(p PullImage) {
-	o.pulls = append(o.pulls, pendingPull{p, o.now + PullOfferTimeout})
+	pull := pendingPull{PullImage: p, deadline: o.now + PullOfferTimeout}
+	if j := o.jobByKey[p.Job]; j != nil {
+		pull.role = j.role()
+	}
+	o.pulls = append(o.pulls, pull)
 	o.placer.WantsOffers = true
 }
 
@@ -33,7 +38,7 @@ func (o *offers) launchPulls() {
 			return true
 		}
 		need := o.cfg.Overhead // for the task, and again for its executor
-		ids := o.placer.Take(p.Agent, need.Plus(need))
+		ids := o.placer.Take(p.Agent, p.role, need.Plus(need))
 		if ids != nil {
 			o.call(Accept{Agent: p.Agent, Offers: ids, Launches: []Launch{{
 				Task: p.Task, Name: "image pull", Needs: need, Docker: true, PullOnly: true,

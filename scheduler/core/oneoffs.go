@@ -44,11 +44,11 @@ func (op ExecVolume) apply(rq *requests) (Result, *Error) {
 	return rq.oneOffs.exec(op)
 }
 
-// OneOffSpec returns the least spec of a one-off task on a volume of a job. Its command never runs.
-func OneOffSpec(job string) *api.Spec {
+// OneOffSpec returns the least spec of a one-off task on a volume. Its command never runs.
+func OneOffSpec(v *record.Volume) *api.Spec {
 	return &api.Spec{
-		Job: job, Kind: api.KindBatch, Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB},
-		Command: "false",
+		Job: v.GetJob(), Kind: api.KindBatch, Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB},
+		MesosRole: v.GetRole(), Command: "false",
 	}
 }
 
@@ -118,7 +118,7 @@ func (o *oneOffs) checkAvailable(v *volume) *Error {
 // startVerifications starts the tasks that dismantle has asked for.
 func (o *oneOffs) startVerifications() {
 	for _, v := range o.storage.unverified {
-		u, path := &admit.Unit{Spec: OneOffSpec(v.rec.Job)}, "volume"
+		u, path := &admit.Unit{Spec: OneOffSpec(v.rec)}, "volume"
 		if o.placer.ImagesOf(v.rec.Agent).DockerOnly || v.verifyInImage {
 			if v.rec.Image == "" {
 				o.refuseRemoval(v, "its agent runs only Docker, and no image is known in which to verify its disk")

@@ -12,7 +12,8 @@ import (
 
 // execOnFirst returns a request for a command on the oldest volume.
 func (c *storageCluster) execOnFirst(cpus float64) ExecVolume {
-	v, spec := c.volumes()[0], OneOffSpec(database)
+	v := c.volumes()[0]
+	spec := OneOffSpec(v)
 	spec.Resources.CPUs, spec.Volumes = cpus, []api.Volume{{Name: v.Name, Path: "data", Size: api.GiB}}
 	job, err := admit.Expand(spec, nil)
 	require.NoError(c.t, err)

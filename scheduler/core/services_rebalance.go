@@ -92,7 +92,7 @@ func (sv *services) rebalance(j *job) {
 		}
 	case e.offersUntil == 0:
 		e.offersUntil = sv.now + rebalanceOfferWait
-		sv.offers.rebalanceUntil = max(sv.offers.rebalanceUntil, e.offersUntil)
+		sv.offers.rebalanceUntil[j.role()] = e.offersUntil
 		// While other tasks are pending, offers are not suppressed, but may have been declined.
 		sv.placer.WantsOffers = true
 		sv.rebalanceAt(j, sv.now+rebalanceOfferWait/2)
@@ -120,7 +120,7 @@ func (sv *services) recordMisplaced(j *job) bool {
 
 // rebalanceNow checks services immediately, and again as soon as a move is complete.
 func (sv *services) rebalanceNow(op Rebalance) (Result, *Error) {
-	result := Result{}
+	var jobs []*job
 	for _, key := range op.Jobs {
 		j := sv.jobByKey[key]
 		switch {
@@ -130,18 +130,25 @@ func (sv *services) rebalanceNow(op Rebalance) (Result, *Error) {
 			return Result{}, sv.errQuarantined(sv.quarantined.jobs[key].cause)
 		case j == nil:
 			return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no job %s", key)}
-		case !j.isSpread():
+		}
+		jobs = append(jobs, j)
+	}
+	result, intruders := Result{}, sv.movableIntruders()
+	for _, j := range jobs {
+		if intruders[j] != nil { // the spread is checked once they have moved
+			moves, hasBegun := sv.moveIntruders(j, intruders[j], op.Plan)
+			result.Moves, result.Changed = append(result.Moves, moves...), result.Changed || hasBegun
 			continue
 		}
-		if m := sv.nextMove(j); m != nil {
-			result.Moves = append(result.Moves, *m)
+		if !j.isSpread() {
+			continue
 		}
-	}
-	if op.Plan {
-		return result, nil
-	}
-	for _, m := range result.Moves {
-		if j := sv.jobByKey[m.Job]; !j.target().class.isStateful() {
+		m := sv.nextMove(j)
+		if m == nil {
+			continue
+		}
+		result.Moves = append(result.Moves, *m)
+		if !op.Plan && !j.target().class.isStateful() {
 			result.Changed, j.balance = true, balance{urgent: true}
 			sv.rebalanceAt(j, sv.now)
 		}

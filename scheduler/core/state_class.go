@@ -62,6 +62,7 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 		cl.isAway = s.isAway
 	}
 	cl.placing.Team, cl.placing.Production = j.team, s.isProduction(j)
+	cl.placing.RoleObstacle = s.cfg.Roles.Obstacle(j.rec.Key, full.MesosRole)
 	cl.placing.StopTime = s.stopTime(&full)
 	cl.placing.Wanted = func() int { return int(j.rec.Instances) }
 	if j.rec.Workflow != "" {

@@ -244,6 +244,9 @@ func (j *job) isSpread() bool {
 	return cl.placing.IsRebalanced() || cl.isStateful() && j.kind() == api.KindService || j.rec.Misplaced != ""
 }
 
+// role returns the further Mesos role of the job, "" if it has the scheduler's own.
+func (j *job) role() string { return j.target().class.spec.MesosRole }
+
 // portClass returns the class whose fixed ports the job keeps, or nil.
 func (j *job) portClass() *placement.Class {
 	if cl := j.target().class.placing; cl.Production || !j.rec.Paused {

@@ -41,6 +41,7 @@ type job struct {
 	syncQueued bool          // is in balancers.changed
 	// deploying is true while offers.deploying counts the job.
 	deploying   bool
+	deployingIn string             // the role in which it counts
 	workflow    *job               // the owner of a task job; nil for other jobs
 	coverage    *record.Coverage   // nil if it has done nothing yet
 	runs        runList            // unfinished, oldest first

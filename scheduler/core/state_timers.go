@@ -23,6 +23,7 @@ const (
 	timerCensus                       // report more agents
 	timerSuspects                     // review which agents are suspect
 	timerGrace                        // continue or end the restore grace period
+	timerRoles                        // compare the subscribed Mesos roles with the wanted ones
 	timerRebalance                    // job: check whether its instances are spread evenly
 	timerLinger                       // forget executors that have waited long enough
 	timerHold                         // a hold ends, or its deadline passes

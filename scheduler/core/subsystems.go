@@ -22,6 +22,7 @@ import (
 //	Cluster        jobs master requests Core
 //	Coverage       runs
 //	DeadLetter     webhooks
+//	Dedication     dedications
 //	Deferred       quarantines
 //	Deploy         retention runs rollouts jobs deploys groups quarantines
 //	Estimate       runs
@@ -154,18 +155,21 @@ type census struct {
 // offers decides when to request offers from Mesos and when to decline them.
 type offers struct {
 	*state
-	suppressed     bool
-	freed          bool  // a task ended in this step
-	needsRevive    bool  // no REVIVE was sent since a task ended
-	passedAt       int64 // when the last placement pass began, Unix ms
-	revivedAt      int64 // Unix ms
-	idleSince      int64 // when demand ended, Unix ms; 0 while there is some
-	rebalanceUntil int64 // keep requesting offers until then, to rebalance spread services
-	timer          int64 // when the next timerOffers is due, 0 if none is set
-	holdUntil      int64 // no held offer has to be returned before then; 0 if unknown
+	roleOffers     // of the scheduler's own role
+	further        []*furtherRole
+	turnsCheckedAt int64 // Unix ms
+	// hasFreedForOwnRole means that a further role has declined unreserved resources since the last REVIVE.
+	hasFreedForOwnRole bool
+
+	freed          bool             // a task ended in this step
+	needsRevive    bool             // no REVIVE was sent since a task ended
+	passedAt       int64            // when the last placement pass began, Unix ms
+	rebalanceUntil map[string]int64 // by role: keep requesting offers until then, to rebalance spread services
+	timer          int64            // when the next timerOffers is due, 0 if none is set
 	// deploying counts the services with a deploy in progress that is not paused: their
 	// next instances will be pending soon.
 	deploying   int
+	deployingIn map[string]int // by role
 	large       largeLaunches
 	pulls       []pendingPull
 	room        int   // how many more tasks this placement pass may launch
@@ -297,6 +301,9 @@ type holds struct {
 	endedAt  int64 // when the last hold of a machine ended, Unix ms
 }
 
+// dedications sets agents aside for some jobs.
+type dedications struct{ *state }
+
 // quotas enforces the quotas of teams.
 type quotas struct {
 	*state
@@ -395,6 +402,7 @@ type master struct {
 	offers *offers
 	census *census
 
+	roles      roleSubscription
 	grace      restoreGrace
 	round      round
 	implicitAt int64            // when the last implicit RECONCILE was sent, Unix ms
@@ -451,6 +459,7 @@ type requests struct {
 	services    *services
 	rollouts    *rollouts
 	holds       *holds
+	dedications *dedications
 	stops       *stops
 	quotas      *quotas
 	volumes     *volumes
@@ -489,6 +498,7 @@ type Core struct {
 	rollouts    rollouts
 	balancers   balancers
 	holds       holds
+	dedications dedications
 	quotas      quotas
 	volumes     volumes
 	secrets     secrets

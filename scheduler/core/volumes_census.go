@@ -46,7 +46,7 @@ func (vs *volumes) handleAgentList(list Agents) {
 	if len(vs.storage.byID)+len(c.byID) > 0 {
 		for i := range list.Agents {
 			if a := &list.Agents[i]; vs.isConnected(a.ID) {
-				c.agents[a.ID] = (a.Total != placement.Amounts{})
+				c.agents[a.ID] = a.Total != placement.Amounts{} || a.Roles != nil
 				if c.agents[a.ID] {
 					c.addresses[address{a.Host, a.URL}] = a.ID
 				}
@@ -90,6 +90,7 @@ func (vs *volumes) compare(set *volumeSet) {
 	for _, id := range slices.Sorted(slices.Values(vs.census.byJob[set.key])) {
 		if vs.storage.byID[id] == nil {
 			vs.adopt(vs.census.byID[id][0])
+			vs.storage.hasNewRole = vs.storage.hasNewRole || vs.census.byID[id][0].Role != ""
 			_, isSeen, others := vs.locate(vs.storage.byID[id])
 			vs.updateCopies(vs.storage.byID[id], isSeen, others)
 		}
@@ -113,6 +114,10 @@ func (vs *volumes) compareVolume(v *volume) {
 		return
 	case isSeen:
 		vs.follow(v, seen)
+		if seen.Role != v.rec.Role { // an operator has changed mesos.role
+			vs.editVolume(v).Role = seen.Role
+			vs.storage.hasNewRole = true
+		}
 	case isReplaced, isShown && vs.userOf(v) == nil:
 	default:
 		v.isKnown, v.sentAt = false, 0
@@ -244,7 +249,7 @@ func (vs *volumes) adopt(seen sighting) {
 	l := seen.Label
 	rec := &record.Volume{Id: l.ID, Job: l.Job, Instance: l.Instance, Name: l.Name, CreatedAt: l.CreatedAt,
 		State: volumeReleasing, Size: seen.Size, Mount: seen.Mount, Agent: seen.agent, Host: seen.host,
-		AgentUrl: seen.url, Adopted: true}
+		AgentUrl: seen.url, Role: seen.Role, Adopted: true}
 	rivals := slices.DeleteFunc(slices.Clone(vs.storage.byJob[l.Job].attached(l.Instance)), func(v *volume) bool {
 		j := vs.jobByKey[l.Job]
 		needsBoth := j != nil && j.target().class.hasVolume(l.Name) && j.target().class.hasVolume(v.rec.Name)

@@ -42,7 +42,7 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 			isOffered = false
 			continue
 		}
-		offered, _ := vs.placer.Offered(v.rec.Agent, v.rec.Id)
+		offered, _ := vs.placer.Offered(v.rec)
 		g := v.goalFor(cl)
 		isOffered = isOffered && v.sentAt != vs.now && offered.Size >= g.room &&
 			g.forTask.Above(offered.Spare) == placement.Amounts{}
@@ -94,6 +94,7 @@ func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.
 	d.IsOneOff = cl.job.isOneOff()
 	if anchor != nil {
 		d.Agent, d.Volume, d.IsMet = anchor.rec.Agent, anchor.rec.Name, len(missing) == 0
+		d.Role = anchor.rec.Role
 	}
 	switch returnWait := vs.returnWait(set, cl, instance); {
 	case set == nil || set.compared == 0 || !vs.hasCensus():

@@ -63,7 +63,8 @@ func (vs *volumes) addMissing(set *volumeSet, cl *class, instance uint32, at pla
 	}
 	for _, spec := range missing {
 		rec := &record.Volume{Id: vs.newID(), Job: set.key, Instance: instance, Name: spec.Name, State: volumeCreating,
-			Size: placement.SizeOf(spec), Agent: at.Agent, Host: at.Host, AgentUrl: at.URL, CreatedAt: createdAt}
+			Size: placement.SizeOf(spec), Agent: at.Agent, Host: at.Host, AgentUrl: at.URL, CreatedAt: createdAt,
+			Role: cl.placing.Role()}
 		if spec.Disk == api.DiskMount {
 			rec.Mount, rec.Size, mounts = mounts[0].Root, mounts[0].Size, mounts[1:]
 		}
@@ -121,7 +122,7 @@ func (s *state) attachVolumes(t *task) (all []api.AttachedVolume) {
 	}
 	for _, v := range s.storage.byJob[t.rec.Job].attached(t.rec.Instance) {
 		if rec := v.rec; t.class.hasVolume(rec.Name) {
-			offered, _ := s.placer.Offered(rec.Agent, rec.Id)
+			offered, _ := s.placer.Offered(rec)
 			s.markPresent(v, offered.Size)
 			if !t.job.isOneOff() {
 				s.settle(v)

@@ -94,7 +94,9 @@ type storage struct {
 	dirty  []*volumeSet // to reconcile
 	mounts map[hostMount]int
 	inUse  map[string]bool // see noteInUse
-	demand bool            // some volume or task waits for an offer
+	// hasNewRole means that a volume may have a role that the scheduler is not subscribed to.
+	hasNewRole bool
+	demand     map[string]bool // the roles in which some volume or task waits for an offer
 
 	operations map[string][]VolumeOperation // for the next ACCEPT, by agent
 	unverified []*volume                    // to verify before they are destroyed

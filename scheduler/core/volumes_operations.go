@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -43,18 +44,18 @@ func (vs *volumes) releaseSurplus() {
 	if len(vs.busy) == 0 || !vs.isDue && vs.now < vs.dueAt {
 		return
 	}
-	vs.isDue, vs.dueAt, vs.storage.demand = false, vs.now+volumeRetry, false
+	earlier := vs.storage.demand
+	vs.isDue, vs.dueAt, vs.storage.demand = false, vs.now+volumeRetry, map[string]bool{}
 	if !vs.mesos.subscribed {
 		return // the next list of agents touches all sets
 	}
 	if vs.hasCensus() && !vs.inRestoreGrace() {
-		vs.serveBusy()
+		vs.serveBusy(earlier)
 	}
 	for _, agent := range sortedKeys(vs.storage.operations) {
-		vs.call(Accept{Agent: agent, Offers: vs.placer.Take(agent, placement.Amounts{}),
-			Operations: vs.storage.takeOperations(agent)})
+		vs.call(Accept{Agent: agent, Offers: vs.placer.TakeAll(agent), Operations: vs.storage.takeOperations(agent)})
 	}
-	if vs.storage.demand && vs.now >= vs.reviveAt { // their agents' offers may have been declined
+	if len(vs.storage.demand) > 0 && vs.now >= vs.reviveAt { // their agents' offers may have been declined
 		vs.placer.WantsOffers, vs.reviveAt = true, vs.now+capacityWait
 	}
 }
@@ -70,8 +71,8 @@ func (vs *volumes) armTimer() {
 	}
 }
 
-// serveBusy lets the busy sets take turns.
-func (vs *volumes) serveBusy() {
+// serveBusy lets the busy sets take turns. earlier is the demand before that.
+func (vs *volumes) serveBusy(earlier map[string]bool) {
 	limit := vs.placer.Visits + scanBudget
 	for range len(vs.busy) {
 		set := vs.busy[0]
@@ -85,7 +86,8 @@ func (vs *volumes) serveBusy() {
 			vs.serve(set)
 		}
 		if vs.room <= 0 || vs.placer.Visits >= limit {
-			vs.dueAt, vs.storage.demand = vs.now+sharedPassInterval, true
+			vs.dueAt = vs.now + sharedPassInterval
+			maps.Copy(vs.storage.demand, earlier) // of the sets that have not had their turn
 			return
 		}
 	}
@@ -103,7 +105,9 @@ func (vs *volumes) serve(set *volumeSet) {
 	if j == nil {
 		return
 	}
-	vs.storage.demand = vs.storage.demand || set.hasQueued
+	if set.hasQueued {
+		vs.storage.demand[j.role()] = true
+	}
 	if vs.now >= set.retryAt && (set.hasQueued || len(set.refused) > 0) {
 		set.retryAt = vs.now + volumeRetry
 		j.unblock() // the choice of an agent depends on the time, and on agents without offers
@@ -119,8 +123,8 @@ func (st *storage) takeOperations(agent string) []VolumeOperation {
 
 // adjust releases as much of a volume's surplus as its agent offers.
 func (vs *volumes) adjust(v *volume) {
-	offered, hasOffers := vs.placer.Offered(v.rec.Agent, v.rec.Id)
-	vs.storage.demand = true
+	offered, hasOffers := vs.placer.Offered(v.rec)
+	vs.storage.demand[v.rec.Role] = true
 	switch {
 	case !hasOffers:
 	case v.isOutdatedBy(offered):
@@ -144,7 +148,7 @@ func (vs *volumes) adjust(v *volume) {
 // irreversible, so it waits until the old task has ended.
 func (vs *volumes) provide(v *volume, g volumeGoal) {
 	rec, added, mount := v.rec, v.missingFor(g), ""
-	offered, _ := vs.placer.Offered(rec.Agent, rec.Id)
+	offered, _ := vs.placer.Offered(rec)
 	if rec.Mount != v.reserved.Mount && vs.placer.OffersMount(rec.Agent, rec.Mount) {
 		mount = rec.Mount
 	}
@@ -247,7 +251,7 @@ func (vs *volumes) handleShortage(v *volume) {
 		for _, sibling := range siblings {
 			vs.release(sibling)
 		}
-	case missing != placement.Amounts{} && !vs.placer.HasRoom(v.rec.Agent, missing):
+	case missing != placement.Amounts{} && !vs.placer.HasRoom(v.rec, missing):
 		vs.setProblem(v, "needs "+missing.String()+" more on "+v.rec.Host+", which lacks the capacity")
 	case waited >= creationTimeout && (v.rec.IsLeaving() || v.rec.State == volumeCreating):
 		vs.setProblem(v, "waits for Mesos to offer its disk on "+v.rec.Host)

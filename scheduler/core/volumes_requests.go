@@ -183,7 +183,8 @@ func (vs *volumes) reattachObstacle(j *job, all []*volume) string {
 	}
 	t := j.slot(rec.Instance).serving()
 	d := placement.Demand{Instance: rec.Instance, Agent: rec.Agent, Volume: rec.Name, IsMet: true, Reattaches: true,
-		Missing: cl.placing.TaskNeed().Above(all[0].reserved.Spare), Wait: vs.agentObstacle(all[0])}
+		Role: rec.Role, Missing: cl.placing.TaskNeed().Above(all[0].reserved.Spare),
+		Wait: vs.agentObstacle(all[0])}
 	if t.rec.Agent == rec.Agent {
 		d.Missing = d.Missing.Above(t.Class().TaskNeed())
 	}

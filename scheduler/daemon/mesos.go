@@ -32,6 +32,7 @@ func MesosOptions(c *config.Server) (mesos.Options, error) {
 			Name:            c.Mesos.FrameworkName,
 			User:            usersOf(c).executors,
 			Role:            c.Mesos.Role,
+			FurtherRoles:    c.Mesos.FurtherRoles(),
 			FailoverTimeout: c.Mesos.FailoverTimeout.Std(),
 			GPUs:            c.Mesos.GPUs,
 		},

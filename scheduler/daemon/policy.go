@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/frontends/marathon"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 )
@@ -24,6 +25,11 @@ func PolicyOf(c *config.Server) admit.Policy {
 	p.CNINetwork = c.Images.CNINetwork
 	p.Containerizers, _ = c.Images.ContainerizerList()
 	p.Privileges, _ = c.Images.PrivilegesByTeam()
+	p.Roles.Own = c.Mesos.Role
+	roles, _ := c.Mesos.RoleGrants()
+	for _, g := range roles {
+		p.Roles.Grants = append(p.Roles.Grants, placement.RoleGrant(g))
+	}
 	networks, _ := c.Images.NetworkRules()
 	for _, r := range networks {
 		p.Networks = append(p.Networks, admit.NetworkRule(r))

@@ -236,6 +236,17 @@ func (v *View) Holds(yield func(*record.Hold) bool) {
 	ascendKind(v.records, record.PrefixHold, yield)
 }
 
+// Dedication returns the stored dedication of a host name or of attribute=value, or nil.
+func (v *View) Dedication(selector string) *record.Dedication {
+	d, _ := v.records.Get(record.DedicationKey(selector)).(*record.Dedication)
+	return d
+}
+
+// Dedications yields the stored dedications, by selector.
+func (v *View) Dedications(yield func(*record.Dedication) bool) {
+	ascendKind(v.records, record.PrefixDedication, yield)
+}
+
 // AreaHold returns the hold of an area, given as attribute=value, or nil if there is none.
 func (v *View) AreaHold(area string) *record.AreaHold {
 	h, _ := v.records.Get(record.AreaHoldKey(area)).(*record.AreaHold)

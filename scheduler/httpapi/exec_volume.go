@@ -88,7 +88,7 @@ func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.V
 	if p := s.specs.Get(v.Deploy(volume.Job, v.Job(volume.Job).GetDeploy())); p != nil && p.Spec.IsStateful() {
 		own = &p.Spec
 	}
-	spec := core.OneOffSpec(volume.Job)
+	spec := core.OneOffSpec(volume)
 	spec.Env, spec.Resources = own.Env, api.Resources{CPUs: 0.1, Memory: 256 * api.MiB}
 	if volume.Status() != api.VolumeOrphaned && !volume.Abandoned && own.IsStateful() {
 		spec.Resources = own.Resources

@@ -2,6 +2,7 @@ package mesos
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -103,8 +104,11 @@ func (s *session) listAgents(ctx context.Context) (agents core.Agents, queries [
 	if len(agents.Recovered) > 0 && requestedAt.Sub(s.subscribedAt) >= flags.reregisterDeadline() {
 		agents.Recovered, agents.Overdue = nil, agents.Recovered
 	}
+	if flags.mayHideRoles {
+		s.addHiddenNeighbors(ctx, agents.Agents)
+	}
 	agents.OfferTimeout = flags.offerTimeout.Milliseconds()
-	agents.Quotas, err = d.quotas(ctx, s.master)
+	agents.Quotas, err = d.quotas(ctx, s.master, s.framework())
 	if err != nil {
 		s.logFailure(readQuota, err)
 	}
@@ -127,7 +131,7 @@ func (s *session) coreAgents(list *master.Response_GetAgents, planned map[machin
 	listed := list.GetAgents()
 	agents := core.Agents{Agents: make([]placement.Agent, len(listed))}
 	for i := range listed {
-		agents.Agents[i] = coreAgent(&listed[i], s.driver.o.Framework)
+		agents.Agents[i] = coreAgent(&listed[i], *s.framework())
 		window, ok := planned[machineOf(&listed[i])]
 		if !ok {
 			window = s.driver.maintenance.get(agents.Agents[i].ID)
@@ -146,19 +150,24 @@ func (s *session) coreAgents(list *master.Response_GetAgents, planned map[machin
 
 // coreAgent converts an agent. It counts only the resources that the framework may be offered and use.
 func coreAgent(a *master.Response_GetAgents_Agent, f FrameworkOptions) placement.Agent {
-	isOurs := func(r *mesos.Resource) bool { return f.mayUse(r) && isAllocatable(r, f.Role) }
+	own := f.sizeOf(a, f.Role)
 	agent := placement.Agent{
 		Host:       a.AgentInfo.Hostname,
 		Attributes: attributes(a.AgentInfo.Attributes, a.AgentInfo.Domain),
-		Total:      sumResources(a.TotalResources, isOurs),
-		TotalPorts: portsOf(a.TotalResources, isOurs),
+		Total:      own.Total,
+		TotalPorts: own.TotalPorts,
+		Storage:    own.Storage,
 		Active:     a.Active && !a.GetDeactivated(),
+		OtherRole:  f.reservingRole(a.TotalResources, own.Total),
+		Allocated:  sumResources(a.AllocatedResources, f.isAllocatedToUs),
+		Neighbors:  f.neighborsOn(a),
 	}
-	agent.AllocatedMemory = sumResources(a.AllocatedResources, func(r *mesos.Resource) bool {
-		return r.AllocationInfo == nil || r.AllocationInfo.GetRole() == f.Role
-	}).Memory
-	agent.OtherRole = reservingRole(a.TotalResources, agent.Total, f.Role)
-	addStorage(&agent, a.TotalResources, a.Capabilities, isOurs)
+	agent.AllocatedMemory = agent.Allocated.Memory
+	for _, name := range f.FurtherRoles {
+		if slices.ContainsFunc(a.TotalResources, func(r mesos.Resource) bool { return f.isOnlyFor(&r, name) }) {
+			agent.Roles = append(agent.Roles, f.sizeOf(a, name))
+		}
+	}
 	if a.AgentInfo.ID != nil {
 		agent.ID = a.AgentInfo.ID.Value
 	}
@@ -167,12 +176,12 @@ func coreAgent(a *master.Response_GetAgents_Agent, f FrameworkOptions) placement
 }
 
 // reservingRole returns a role whose reservation leaves ours without CPUs or memory, or "".
-func reservingRole(all []mesos.Resource, left placement.Amounts, ours string) string {
+func (o *FrameworkOptions) reservingRole(all []mesos.Resource, left placement.Amounts) string {
 	for i := range all {
 		r := &all[i]
 		leavesNoCPUs := r.Name == "cpus" && left.CPUs == 0
 		leavesNoMemory := r.Name == "mem" && left.Memory == 0
-		if (leavesNoCPUs || leavesNoMemory) && !isAllocatable(r, ours) {
+		if (leavesNoCPUs || leavesNoMemory) && !o.isFor(r, o.Role) {
 			return reservedFor(r)
 		}
 	}

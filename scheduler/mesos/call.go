@@ -12,13 +12,13 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
-// subscribeCall returns the SUBSCRIBE message of a framework.
-func subscribeCall(o FrameworkOptions, s core.Subscribe) *scheduler.Call {
+// frameworkInfo describes a framework with further roles. id is "" before Mesos has assigned one.
+func frameworkInfo(o *FrameworkOptions, id string, roles []string) *mesos.FrameworkInfo {
 	timeout, checkpoint := o.FailoverTimeout.Seconds(), true
 	framework := &mesos.FrameworkInfo{
 		Name:            o.Name,
 		User:            o.User,
-		Roles:           []string{o.Role},
+		Roles:           append([]string{o.Role}, roles...),
 		FailoverTimeout: &timeout,
 		Checkpoint:      &checkpoint,
 		Principal:       optional(o.Principal),
@@ -38,13 +38,19 @@ func subscribeCall(o FrameworkOptions, s core.Subscribe) *scheduler.Call {
 		framework.Capabilities = append(framework.Capabilities,
 			mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_GPU_RESOURCES})
 	}
-	call := &scheduler.Call{
-		Type:      scheduler.Call_SUBSCRIBE,
-		Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: framework},
+	if id != "" {
+		framework.ID = &mesos.FrameworkID{Value: id}
 	}
-	if s.FrameworkID != "" {
-		framework.ID = &mesos.FrameworkID{Value: s.FrameworkID}
-		call.FrameworkID = framework.ID
+	return framework
+}
+
+// subscribeCall returns the SUBSCRIBE message of a framework.
+func subscribeCall(o FrameworkOptions, s core.Subscribe) *scheduler.Call {
+	framework := frameworkInfo(&o, s.FrameworkID, s.Roles)
+	call := &scheduler.Call{
+		Type:        scheduler.Call_SUBSCRIBE,
+		FrameworkID: framework.ID,
+		Subscribe:   &scheduler.Call_Subscribe{FrameworkInfo: framework, SuppressedRoles: s.Roles},
 	}
 	if s.Suppressed {
 		call.Subscribe.SuppressedRoles = framework.Roles
@@ -59,6 +65,12 @@ func (s *session) message(c core.Call) (*scheduler.Call, error) {
 	switch c := c.(type) {
 	case core.Accept:
 		return s.acceptMessage(m, c)
+	case core.UpdateRoles:
+		m.UpdateFramework = s.updateMessage(c)
+	case core.Suppress:
+		m.Suppress = &scheduler.Call_Suppress{Roles: []string{s.framework().nameOf(c.Role)}}
+	case core.Revive:
+		m.Revive = &scheduler.Call_Revive{Roles: []string{s.framework().nameOf(c.Role)}}
 	case core.Decline:
 		s.driver.offers.take(c.Offers)
 		m.Decline = &scheduler.Call_Decline{OfferIDs: offerIDs(c.Offers), Filters: refuseFilter(c.RefuseSeconds)}
@@ -99,8 +111,9 @@ func (s *session) message(c core.Call) (*scheduler.Call, error) {
 
 func (s *session) acceptMessage(m *scheduler.Call, c core.Accept) (*scheduler.Call, error) {
 	known, offers, missing := s.driver.offers.take(c.Offers)
-	tasks, err := s.launcher.taskInfos(c.Agent, c.Launches, offers)
-	operations, operationsErr := s.launcher.operations(c.Operations, offers)
+	launcher := s.launcher.forOffers(offers)
+	tasks, err := launcher.taskInfos(c.Agent, c.Launches, offers)
+	operations, operationsErr := launcher.operations(c.Operations, offers)
 	if len(c.Operations) > 0 {
 		s.watchOperations()
 	}
@@ -130,6 +143,8 @@ func callType(c core.Call) scheduler.Call_Type {
 	switch c := c.(type) {
 	case core.Subscribe:
 		return scheduler.Call_SUBSCRIBE
+	case core.UpdateRoles:
+		return scheduler.Call_UPDATE_FRAMEWORK
 	case core.Accept:
 		return scheduler.Call_ACCEPT
 	case core.Decline:
@@ -161,7 +176,7 @@ func callType(c core.Call) scheduler.Call_Type {
 // stay in order.
 func isOfferControl(c core.Call) bool {
 	switch c.(type) {
-	case core.Decline, core.Suppress, core.Revive:
+	case core.Decline, core.Suppress, core.Revive, core.UpdateRoles:
 		return true
 	}
 	return false
@@ -169,11 +184,6 @@ func isOfferControl(c core.Call) bool {
 
 func isListAgents(c core.Call) bool {
 	_, ok := c.(core.ListAgents)
-	return ok
-}
-
-func isRevive(c core.Call) bool {
-	_, ok := c.(core.Revive)
 	return ok
 }
 

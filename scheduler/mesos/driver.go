@@ -194,7 +194,7 @@ func (d *Driver) subscribeLoop(ctx context.Context, masters detector) error {
 		}
 		d.log.Warn("disconnected from mesos", "master", master, "reason", err)
 		d.stats.disconnects.Add(1)
-		d.outbox.put(core.Disconnected{Reason: err.Error()})
+		d.outbox.put(core.Disconnected{Reason: err.Error(), RefusesRoles: errors.As(err, new(roleRefusal))})
 		if fatal := (*FatalError)(nil); errors.As(err, &fatal) {
 			return err
 		}

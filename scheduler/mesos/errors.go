@@ -57,6 +57,9 @@ func classifyRejection(message string) error {
 			return &FatalError{Mesos: message, Advice: r.advice}
 		}
 	}
+	if refusesRoles(message) {
+		return roleRefusal{disconnectf("error from the master: %s", message)}
+	}
 	if message == failedOver {
 		return disconnectf("%s: another scheduler subscribed with this framework's id", message)
 	}

@@ -65,6 +65,16 @@ func (d *Driver) newLauncher(framework string) *launcher {
 	}
 }
 
+// forOffers returns a launcher for the role of some offers, which all have the same.
+func (l *launcher) forOffers(offers []*offer) *launcher {
+	if len(offers) == 0 || offers[0].role == "" || offers[0].role == l.role {
+		return l
+	}
+	other := *l
+	other.role = offers[0].role
+	return &other
+}
+
 // taskInfos converts launches to TaskInfos, allocating their resources from offers.
 func (l *launcher) taskInfos(agent string, launches []core.Launch, offers []*offer) ([]mesos.TaskInfo, error) {
 	common := newResourcePool(l.role, offers)

@@ -20,16 +20,19 @@ type masterFlags struct {
 	maxPingTimeouts   int
 	// mayLimitRemovals means that --agent_removal_rate_limit is set, or that the master does not tell.
 	mayLimitRemovals bool
+	// mayHideRoles means that the master has an authorizer, or does not tell.
+	mayHideRoles bool
 }
 
 // defaultMasterFlags has Mesos's defaults.
 var defaultMasterFlags = masterFlags{
 	reregisterTimeout: 10 * time.Minute, pingTimeout: 15 * time.Second, maxPingTimeouts: 5, mayLimitRemovals: true,
+	mayHideRoles: true,
 }
 
 func parseMasterFlags(all []mesos.Flag) masterFlags {
 	f := defaultMasterFlags
-	f.mayLimitRemovals = false
+	f.mayLimitRemovals, f.mayHideRoles = false, false
 	durations := map[string]*time.Duration{
 		"agent_reregister_timeout": &f.reregisterTimeout, "offer_timeout": &f.offerTimeout,
 		"agent_ping_timeout": &f.pingTimeout,
@@ -43,6 +46,10 @@ func parseMasterFlags(all []mesos.Flag) masterFlags {
 		}
 		if flag.Name == "agent_removal_rate_limit" && flag.GetValue() != "" {
 			f.mayLimitRemovals = true
+		}
+		hasACLs := flag.Name == "acls" && flag.GetValue() != ""
+		if hasACLs || flag.Name == "authorizers" && flag.GetValue() != "local" {
+			f.mayHideRoles = true
 		}
 	}
 	return f

@@ -114,7 +114,7 @@ func (d *Driver) queryMaster(ctx context.Context, host string) Master {
 	return m
 }
 
-// Quotas returns the limits that Mesos enforces for the framework's role, if any.
+// Quotas returns the limits that Mesos enforces for the framework's roles, if any.
 func (d *Driver) Quotas(ctx context.Context, master string) ([]placement.Quota, error) {
-	return d.quotas(ctx, master)
+	return d.quotas(ctx, master, &d.o.Framework)
 }

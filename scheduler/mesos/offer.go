@@ -16,6 +16,7 @@ import (
 type offer struct {
 	agent     string
 	host      string
+	role      string // its name; "" from a master without MULTI_ROLE
 	resources []mesos.Resource
 }
 
@@ -33,7 +34,8 @@ func (b *offerBook) put(offers []mesos.Offer) {
 	}
 	for i := range offers {
 		o := &offers[i]
-		b.offers[o.ID.Value] = &offer{agent: o.AgentID.Value, host: o.Hostname, resources: o.Resources}
+		b.offers[o.ID.Value] = &offer{agent: o.AgentID.Value, host: o.Hostname, role: o.AllocationInfo.GetRole(),
+			resources: o.Resources}
 	}
 }
 
@@ -83,8 +85,18 @@ func isOfferedTo(r *mesos.Resource, role string) bool {
 	return isUsable(r) && volumeOf(r) == "" && (r.AllocationInfo == nil || r.AllocationInfo.GetRole() == role)
 }
 
+// dropForeign removes the reservations of a further role from an offer in a role below it.
+func dropForeign(o *mesos.Offer, f *FrameworkOptions) {
+	if len(f.FurtherRoles) > 0 {
+		name := f.nameOf(o.AllocationInfo.GetRole())
+		o.Resources = slices.DeleteFunc(o.Resources, func(r mesos.Resource) bool { return !f.isFor(&r, name) })
+	}
+}
+
 func coreOffer(o *mesos.Offer, f FrameworkOptions) placement.Offer {
-	ours := func(r *mesos.Resource) bool { return f.mayUse(r) && isOfferedTo(r, f.Role) }
+	name := f.nameOf(o.AllocationInfo.GetRole())
+	ours := func(r *mesos.Resource) bool { return f.mayUse(r) && isOfferedTo(r, name) }
+	isOnlyForRole := func(r mesos.Resource) bool { return f.isOnlyFor(&r, name) }
 	reserved := portsOf(o.Resources, func(r *mesos.Resource) bool { return ours(r) && reservedFor(r) != "*" })
 	others := portsOf(o.Resources, func(r *mesos.Resource) bool { return ours(r) && reservedFor(r) == "*" })
 	return placement.Offer{
@@ -96,7 +108,10 @@ func coreOffer(o *mesos.Offer, f FrameworkOptions) placement.Offer {
 		Free:       sumResources(o.Resources, ours),
 		Ports:      append(reserved, others...),
 		Reserved:   len(reserved),
-		Storage:    storageOf(o.Resources, ours),
+		Storage:    f.storageOf(o.Resources, ours),
+
+		Role:           f.roleOf(name),
+		HasReservation: name != f.Role && slices.ContainsFunc(o.Resources, isOnlyForRole),
 	}
 }
 

@@ -18,6 +18,7 @@ type optionalCall struct {
 var (
 	readSchedule    = optionalCall{"GET_MAINTENANCE_SCHEDULE", "Perigee knows only the maintenance that offers announce"}
 	readMasterFlags = optionalCall{"GET_FLAGS", "Perigee assumes the defaults of the master's timeouts"}
+	readHiddenUse   = optionalCall{"/slaves", "Perigee calls no machine idle or empty"}
 	readQuota       = optionalCall{"/roles", "Perigee does not report an exhausted quota"}
 )
 

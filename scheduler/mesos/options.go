@@ -87,6 +87,8 @@ type FrameworkOptions struct {
 	// framework to change it. "root" when empty.
 	User string
 	Role string // "perigee" when empty
+	// FurtherRoles have reservations that are only for the jobs that name them. Core decides which it subscribes to.
+	FurtherRoles []string
 	// FailoverTimeout is how long Mesos keeps the tasks of a framework that is
 	// not subscribed; one week when 0.
 	FailoverTimeout time.Duration

@@ -1,6 +1,7 @@
 package mesos
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -39,7 +40,7 @@ type queue struct {
 	lanes          []*lane
 	batches        []*batch            // those whose offer control waits, oldest first
 	current        *batch              // of the calls since the last offer control
-	reviving       bool                // a REVIVE is in its lane
+	reviving       int                 // how many REVIVE calls are in their lane
 	acks           map[ackKey]struct{} // incomplete acknowledgements
 	pending        int                 // incomplete calls, excluding queries
 	pendingQueries int
@@ -116,20 +117,22 @@ func (q *queue) dispatch() {
 }
 
 // dispatchControls passes on the offer controls whose turn has come. Each REVIVE makes Mesos examine all agents, so
-// only one is in flight, and the last of those that have waited for it replaces the others.
+// only one for each role is in flight, and the last of those that have waited for it replaces the others.
 func (q *queue) dispatchControls() {
-	if q.reviving {
+	if q.reviving > 0 {
 		return
 	}
-	var revive *call
+	var revives []*call // the last one of each role
 	n := 0
 	for ; n < len(q.batches) && q.batches[n].incomplete == 0; n++ {
-		if c := q.batches[n].control; isRevive(c.Call) {
-			revive, q.reviving = c, true
+		c := q.batches[n].control
+		if revive, ok := c.Call.(core.Revive); ok {
+			revives = append(slices.DeleteFunc(revives, func(earlier *call) bool { return earlier.Call == revive }), c)
 		}
 	}
+	q.reviving = len(revives)
 	for _, b := range q.batches[:n] {
-		if isRevive(b.control.Call) && b.control != revive {
+		if _, isRevive := b.control.Call.(core.Revive); isRevive && !slices.Contains(revives, b.control) {
 			q.pending--
 			continue
 		}
@@ -148,7 +151,7 @@ func (q *queue) complete(c *call) {
 		q.pendingQueries--
 		return
 	case core.Revive:
-		q.reviving = false
+		q.reviving--
 	case core.Acknowledge:
 		delete(q.acks, ackKey{c.Task, string(c.UUID)})
 	}
@@ -215,7 +218,7 @@ func (q *queue) close() []*call {
 		unsent = append(unsent, b.control)
 	}
 	q.state, q.lanes, q.backlog, q.batches = queueClosed, nil, nil, nil
-	q.pending, q.pendingQueries, q.reviving = 0, 0, false
+	q.pending, q.pendingQueries, q.reviving = 0, 0, 0
 	q.signalDrained()
 	return unsent
 }

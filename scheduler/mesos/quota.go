@@ -21,36 +21,48 @@ type rolesResponse struct {
 	}
 }
 
-// quotas returns the limits of the framework's role, if there are any.
-func (d *Driver) quotas(ctx context.Context, address string) ([]placement.Quota, error) {
+// quotas returns the limits of the framework's roles, if there are any.
+func (d *Driver) quotas(ctx context.Context, address string, f *FrameworkOptions) ([]placement.Quota, error) {
 	roles, err := d.roles(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	return quotasOf(roles, d.o.Framework.Role), nil
+	found := quotasOf(roles, f.Role)
+	for _, name := range f.FurtherRoles {
+		for _, q := range quotasOf(roles, name) {
+			q.IsFurther = true
+			found = append(found, q)
+		}
+	}
+	return found, nil
 }
 
 func (d *Driver) roles(ctx context.Context, address string) (*rolesResponse, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/roles", nil)
+	var roles rolesResponse
+	return &roles, d.getJSON(ctx, address, "/roles", &roles)
+}
+
+// getJSON reads one of the master's endpoints outside its operator API.
+func (d *Driver) getJSON(ctx context.Context, address, path string, into any) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	resp, err := d.do(request)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer resp.Body.Close()
 	if r := libprocess.ParseRejection(resp, "", "view_roles"); r != nil {
-		return nil, fmt.Errorf("the master rejects /roles: %w", r)
+		return fmt.Errorf("the master rejects %s: %w", path, r)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("/roles returned %s", resp.Status)
+		return fmt.Errorf("%s returned %s", path, resp.Status)
 	}
-	var roles rolesResponse
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxOperatorResponse)).Decode(&roles); err != nil {
-		return nil, fmt.Errorf("/roles: %w", err)
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxOperatorResponse)).Decode(into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
-	return &roles, nil
+	return nil
 }
 
 func quotasOf(roles *rolesResponse, role string) (found []placement.Quota) {

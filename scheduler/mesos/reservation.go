@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
+	"github.com/mesos/mesos-go/api/v1/lib/master"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -67,13 +68,13 @@ func isVolume(r *mesos.Resource) bool { return r.Disk.GetPersistence() != nil }
 
 // storageOf returns what the resources of an offer or an agent have for volumes, or nil. isFree selects the resources
 // that any task may use.
-func storageOf(resources []mesos.Resource, isFree func(*mesos.Resource) bool) *placement.Storage {
+func (o *FrameworkOptions) storageOf(resources []mesos.Resource, isFree func(*mesos.Resource) bool) *placement.Storage {
 	var s placement.Storage
 	for i := range resources {
 		switch r := &resources[i]; {
 		case r.ProviderID != nil, r.Revocable != nil:
 		case volumeOf(r) != "":
-			s.Reserved = addReserved(s.Reserved, resources[i:i+1])
+			s.Reserved = o.addReserved(s.Reserved, resources[i:i+1])
 		case reservedFor(r) != "*":
 			s.Unreservable = s.Unreservable.Plus(sumResources(resources[i:i+1], isFree))
 		case mountOf(r) != "":
@@ -87,12 +88,17 @@ func storageOf(resources []mesos.Resource, isFree func(*mesos.Resource) bool) *p
 }
 
 // addReserved adds one resource to the reservation with its label.
-func addReserved(all []placement.LabeledReservation, one []mesos.Resource) []placement.LabeledReservation {
+func (o *FrameworkOptions) addReserved(
+	all []placement.LabeledReservation, one []mesos.Resource,
+) []placement.LabeledReservation {
 	r := &one[0]
 	label := decodeLabel(r)
 	i := slices.IndexFunc(all, func(other placement.LabeledReservation) bool { return other.Label == label })
 	if i < 0 {
 		i, all = len(all), append(all, placement.LabeledReservation{Label: label})
+	}
+	if !o.isFor(r, o.Role) {
+		all[i].Role = reservedFor(r)
 	}
 	all[i].Spare = all[i].Spare.Plus(sumResources(one, func(*mesos.Resource) bool { return true }))
 	if r.Disk.GetPersistence().GetID() == label.ID {
@@ -104,21 +110,26 @@ func addReserved(all []placement.LabeledReservation, one []mesos.Resource) []pla
 	return all
 }
 
-// addStorage adds its volumes and mount disks to an agent.
-func addStorage(
-	agent *placement.Agent, total []mesos.Resource, capabilities []mesos.AgentInfo_Capability,
-	isOurs func(*mesos.Resource) bool,
-) {
-	agent.Storage = storageOf(total, isOurs)
-	if agent.Storage == nil {
-		return
+// sizeOf returns the part of an agent that a role, given by name, may use. The reservations of all volumes count, since
+// placement subtracts them.
+func (o *FrameworkOptions) sizeOf(a *master.Response_GetAgents_Agent, name string) placement.RoleSize {
+	isInRole := func(r *mesos.Resource) bool { return o.mayUse(r) && (o.isFor(r, name) || volumeOf(r) != "") }
+	size := placement.RoleSize{
+		Role:       o.roleOf(name),
+		Total:      sumResources(a.TotalResources, isInRole),
+		TotalPorts: portsOf(a.TotalResources, isInRole),
+		Storage:    o.storageOf(a.TotalResources, isInRole),
 	}
-	for _, r := range agent.Storage.Reserved {
+	if size.Storage == nil {
+		return size
+	}
+	for _, r := range size.Storage.Reserved {
 		if r.Mount == "" {
-			agent.Total.Disk += r.Size
+			size.Total.Disk += r.Size
 		}
 	}
-	agent.Storage.CannotGrow = !slices.ContainsFunc(capabilities, func(c mesos.AgentInfo_Capability) bool {
+	size.Storage.CannotGrow = !slices.ContainsFunc(a.Capabilities, func(c mesos.AgentInfo_Capability) bool {
 		return c.Type == mesos.AgentInfo_Capability_RESIZE_VOLUME
 	})
+	return size
 }

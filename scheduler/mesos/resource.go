@@ -48,25 +48,26 @@ func (o FrameworkOptions) mayUse(r *mesos.Resource) bool { return o.GPUs || r.Na
 func sumResources(resources []mesos.Resource, filter func(*mesos.Resource) bool) (sum placement.Amounts) {
 	for i := range resources {
 		r := &resources[i]
-		if !isUsable(r) || !filter(r) {
-			continue
-		}
-		amount := int64(0)
-		if r.Scalar != nil {
-			amount = max(0, toMillis(r.Scalar.Value))
-		}
-		switch r.Name {
-		case "cpus":
-			sum.CPUs += amount
-		case "mem":
-			sum.Memory += amount
-		case "disk":
-			sum.Disk += amount
-		case "gpus":
-			sum.GPUs += amount
+		if isUsable(r) && filter(r) {
+			sum = sum.Plus(amountOf(r.Name, r.Scalar.GetValue()))
 		}
 	}
 	return sum
+}
+
+// amountOf converts a scalar resource. Those that Perigee does not use count as nothing.
+func amountOf(name string, value float64) (a placement.Amounts) {
+	switch amount := max(0, toMillis(value)); name {
+	case "cpus":
+		a.CPUs = amount
+	case "mem":
+		a.Memory = amount
+	case "disk":
+		a.Disk = amount
+	case "gpus":
+		a.GPUs = amount
+	}
+	return a
 }
 
 // portsOf returns the usable ports that match filter.

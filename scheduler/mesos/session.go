@@ -34,6 +34,7 @@ type session struct {
 	master string // host:port
 	region string // of the masters, "" if they have none
 
+	options  atomic.Pointer[FrameworkOptions] // see framework
 	launcher *launcher
 	decoder  eventDecoder
 	head     string // of each request, up to the value of Content-Length
@@ -68,6 +69,7 @@ func (d *Driver) serve(
 		flagQueries:   make(chan []flagsQuery, 1),
 		startFailures: make(chan core.Update, maxDelayedUpdates),
 	}
+	s.addRoles(sub.Roles)
 	var lanes []*lane
 	defer func() { s.close(lanes) }()
 
@@ -237,6 +239,12 @@ func (s *session) appendRequest(b []byte, c *call) []byte {
 // subscription.
 func (s *session) handleResponse(c *call, status int, text string) error {
 	defer s.complete(c)
+	if update, isUpdate := c.Call.(core.UpdateRoles); isUpdate {
+		if e, isFinal := updateResponse(update, status, text); isFinal {
+			s.driver.outbox.put(e)
+			return nil
+		}
+	}
 	accept, isAccept := c.Call.(core.Accept)
 	if status == http.StatusAccepted {
 		if isAccept {

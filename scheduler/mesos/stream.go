@@ -106,10 +106,14 @@ func (s *session) translate(e *scheduler.Event) core.Input {
 }
 
 func (s *session) handleOffers(e *scheduler.Event_Offers) core.Offers {
+	framework := s.framework()
+	for i := range e.Offers {
+		dropForeign(&e.Offers[i], framework)
+	}
 	s.driver.offers.put(e.Offers)
 	out := core.Offers{Offers: make([]placement.Offer, len(e.Offers))}
 	for i := range e.Offers {
-		out.Offers[i] = coreOffer(&e.Offers[i], s.driver.o.Framework)
+		out.Offers[i] = coreOffer(&e.Offers[i], *framework)
 		out.Offers[i].Maintenance = windowOf(e.Offers[i].Unavailability)
 		out.Offers[i].Barred = offerBarReason(&e.Offers[i], s.region, time.Now())
 		out.Offers[i].URL = s.driver.withAgentScheme(out.Offers[i].URL)

@@ -22,6 +22,8 @@ func NewTranslator(o Options) *Translator {
 
 // Subscribe returns the SUBSCRIBE message for a core.Subscribe.
 func (t *Translator) Subscribe(s core.Subscribe) *scheduler.Call {
+	t.session.options.Store(nil)
+	t.session.addRoles(s.Roles)
 	return subscribeCall(t.session.driver.o.Framework, s)
 }
 

@@ -37,6 +37,7 @@ const (
 	PrefixAgent       = "agent/"
 	PrefixHold        = "hold/"
 	PrefixAreaHold    = "areahold/"
+	PrefixDedication  = "dedication/"
 	PrefixQuota       = "quota/"
 	PrefixStageUser   = "stageuser/"
 	PrefixStop        = "stop/"
@@ -136,6 +137,9 @@ func HoldKey(host string) string { return PrefixHold + host }
 
 // AreaHoldKey returns the key of the hold on an area.
 func AreaHoldKey(area string) string { return PrefixAreaHold + area }
+
+// DedicationKey returns the key of the dedication of a host, or of attribute=value.
+func DedicationKey(selector string) string { return PrefixDedication + selector }
 
 // QuotaKey returns the key of a team's quota.
 func QuotaKey(team string) string { return PrefixQuota + team }

@@ -20,6 +20,7 @@ var kinds = map[string]func() Message{
 	PrefixAreaHold:      empty[AreaHold],
 	PrefixCoverage:      empty[Coverage],
 	PrefixDeadLetter:    empty[DeadLetter],
+	PrefixDedication:    empty[Dedication],
 	PrefixDeferred:      empty[DeferredUpdates],
 	PrefixDeploy:        empty[Deploy],
 	PrefixEstimate:      empty[Estimate],

@@ -12,11 +12,12 @@
 package record
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -743,6 +744,7 @@ type Cluster struct {
 	FirstVersion    string                 `protobuf:"bytes,190,opt,name=first_version,proto3" json:"first_version,omitempty"`    // of the scheduler that created the cluster; empty up to 102349f9
 	RecordVersion   uint32                 `protobuf:"varint,200,opt,name=record_version,proto3" json:"record_version,omitempty"` // of the state's records: see record.Version; 0 up to 7f30900c
 	AbsentAgents    []*AbsentAgents        `protobuf:"bytes,230,rep,name=absent_agents,proto3" json:"absent_agents,omitempty"`    // those with unconfirmed tasks, as of the master's last list
+	AcceptedRoles   []string               `protobuf:"bytes,330,rep,name=accepted_roles,proto3" json:"accepted_roles,omitempty"`  // the further Mesos roles that a master has last accepted
 	CreatedOpen     bool                   `protobuf:"varint,320,opt,name=created_open,proto3" json:"created_open,omitempty"`     // by a release up to 7f30900c, which took tokens over plain HTTP from everywhere
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -872,6 +874,13 @@ func (x *Cluster) GetRecordVersion() uint32 {
 func (x *Cluster) GetAbsentAgents() []*AbsentAgents {
 	if x != nil {
 		return x.AbsentAgents
+	}
+	return nil
+}
+
+func (x *Cluster) GetAcceptedRoles() []string {
+	if x != nil {
+		return x.AcceptedRoles
 	}
 	return nil
 }
@@ -5212,7 +5221,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x92\x05\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xbb\x05\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -5229,7 +5238,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fremoved_jobs\x18\x96\x01 \x03(\v2\x1d.perigee.record.v1.RemovedJobR\fremoved_jobs\x12%\n" +
 	"\rfirst_version\x18\xbe\x01 \x01(\tR\rfirst_version\x12'\n" +
 	"\x0erecord_version\x18\xc8\x01 \x01(\rR\x0erecord_version\x12F\n" +
-	"\rabsent_agents\x18\xe6\x01 \x03(\v2\x1f.perigee.record.v1.AbsentAgentsR\rabsent_agents\x12#\n" +
+	"\rabsent_agents\x18\xe6\x01 \x03(\v2\x1f.perigee.record.v1.AbsentAgentsR\rabsent_agents\x12'\n" +
+	"\x0eaccepted_roles\x18\xca\x02 \x03(\tR\x0eaccepted_roles\x12#\n" +
 	"\fcreated_open\x18\xc0\x02 \x01(\bR\fcreated_openJ\x04\b\b\x10\t\"v\n" +
 	"\fAbsentAgents\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1a\n" +

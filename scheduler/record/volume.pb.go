@@ -9,11 +9,12 @@
 package record
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -92,6 +93,7 @@ type Volume struct {
 	State         VolumeState            `protobuf:"varint,5,opt,name=state,proto3,enum=perigee.record.v1.VolumeState" json:"state,omitempty"`
 	Size          int64                  `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
 	Mount         string                 `protobuf:"bytes,7,opt,name=mount,proto3" json:"mount,omitempty"` // root of its mount disk; "" on the agent's root disk
+	Role          string                 `protobuf:"bytes,63,opt,name=role,proto3" json:"role,omitempty"`  // the further Mesos role that it is reserved for; "" for mesos.role
 	Agent         string                 `protobuf:"bytes,8,opt,name=agent,proto3" json:"agent,omitempty"`
 	Host          string                 `protobuf:"bytes,9,opt,name=host,proto3" json:"host,omitempty"`
 	AgentUrl      string                 `protobuf:"bytes,10,opt,name=agent_url,proto3" json:"agent_url,omitempty"`
@@ -212,6 +214,13 @@ func (x *Volume) GetSize() int64 {
 func (x *Volume) GetMount() string {
 	if x != nil {
 		return x.Mount
+	}
+	return ""
+}
+
+func (x *Volume) GetRole() string {
+	if x != nil {
+		return x.Role
 	}
 	return ""
 }
@@ -657,7 +666,7 @@ var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xcc\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xe0\n" +
 	"\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -666,7 +675,8 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x124\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x1e.perigee.record.v1.VolumeStateR\x05state\x12\x12\n" +
 	"\x04size\x18\x06 \x01(\x03R\x04size\x12\x14\n" +
-	"\x05mount\x18\a \x01(\tR\x05mount\x12\x14\n" +
+	"\x05mount\x18\a \x01(\tR\x05mount\x12\x12\n" +
+	"\x04role\x18? \x01(\tR\x04role\x12\x14\n" +
 	"\x05agent\x18\b \x01(\tR\x05agent\x12\x12\n" +
 	"\x04host\x18\t \x01(\tR\x04host\x12\x1c\n" +
 	"\tagent_url\x18\n" +

@@ -152,7 +152,7 @@ func (f fit) headroom(at site) placement.Amounts {
 		}
 		mayYield := isProduction(f.slot.job) && !isProduction(r.job)
 		if !r.isReservation() || r.needs.CPUs == 0 || mayYield {
-			return placement.NeedsOf(core.OneOffSpec(r.job)).Plus(overhead)
+			return placement.NeedsOf(core.OneOffSpec(nil)).Plus(overhead)
 		}
 	}
 	return placement.Amounts{}

@@ -22,7 +22,7 @@ func (s *state) lends(job string) bool {
 }
 
 func execOn(v *record.Volume) core.Op {
-	spec := core.OneOffSpec(v.Job)
+	spec := core.OneOffSpec(v)
 	spec.Volumes = []api.Volume{{Name: v.Name, Path: v.Name, Size: api.MiB}}
 	return core.ExecVolume{ID: v.Id, Job: expand(spec), Command: []string{"ls"}}
 }

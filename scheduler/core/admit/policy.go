@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/s3uri"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
 // Policy is the part of the schedulers' configuration that restricts jobs. The zero value allows no volumes, outputs,
@@ -35,6 +36,8 @@ type Policy struct {
 	CNINetwork string
 	// Networks lists the named networks that teams may join.
 	Networks []NetworkRule
+	// Roles says which jobs may use further Mesos roles.
+	Roles placement.RolePolicy
 	// Privileges has the capabilities and devices that each team may use, and "privileged".
 	Privileges map[string][]string
 	// Signed has patterns of the jobs that may run only signed code.

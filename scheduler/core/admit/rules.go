@@ -33,6 +33,7 @@ var rules = []rule{
 	{on: newSpec, problems: possibleVolumes},
 	{on: anySpec, problems: allowedPrivileges},
 	{on: anySpec, problems: allowedNetwork},
+	{on: newSpec | Rollback | Run, problems: allowedRole},
 	{on: anySpec, problems: runnableGuests},
 	{on: anySpec, problems: isolatableNetwork},
 	{on: newSpec, problems: runnableImages, fatal: true},

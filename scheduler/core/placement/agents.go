@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/dedication"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -22,9 +22,14 @@ type Agent struct {
 	Images        Images
 	// OtherRole has reserved all of the agent's CPUs or memory, or the first part of them; "" if some are left.
 	OtherRole string
-	// AllocatedMemory is used by the tasks and executors of our role, in the unit of Amounts.
+	// AllocatedMemory is used by the tasks and executors of our roles, in the unit of Amounts.
 	AllocatedMemory int64
 	Storage         *Storage
+	// Roles has the further roles with a reservation there. Total, TotalPorts and Storage are for the own role.
+	Roles []RoleSize
+	// Allocated is used in roles that are the scheduler's, or may be. Neighbors has the rest.
+	Allocated Amounts
+	Neighbors Neighbors
 }
 
 // Window is a maintenance of an agent that is planned in Mesos, in Unix ms. The zero value means none.
@@ -79,6 +84,19 @@ type agent struct {
 	failingUntil  int64  // see Placer.NoteOutcome
 	held          string // reason for a user's hold, "" if there is none
 	barred        Barred // see updateBarred
+
+	dedications dedication.Set
+	role        string       // see agents_roles.go
+	shares      []*roleShare // nil without further roles; otherwise the own role comes first
+	usedByRole  map[string]Amounts
+	apart       Amounts // see countApart
+	parked      []Offer // of other roles
+	takesTurns  bool    // it is in Placer.turning
+
+	neighbors  Neighbors
+	sharedUse  Amounts // the part of neighbors.Used that is in the scheduler's roles
+	volumeDisk Amounts // the part of used that is volumes
+	changedAt  int64   // when a task was last launched or has ended there, Unix ms
 
 	offers       []Offer
 	since        int64 // when the oldest offer came, Unix ms
@@ -135,6 +153,9 @@ func (a *agent) value(attribute string) (string, bool) {
 	return a.attributes.Attribute(attribute)
 }
 
+// isOfUnknownSize reports whether the master has yet to show an agent's resources.
+func (a *agent) isOfUnknownSize() bool { return a.total == Amounts{} && a.otherRole == "" }
+
 // available returns the resources in an agent's offers, or else those that it should have free.
 func (a *agent) available() Amounts {
 	if len(a.offers) == 0 {
@@ -157,87 +178,6 @@ func (a *agent) availablePorts() (n int) {
 	return max(n-a.usedPorts, 0)
 }
 
-// Status is an agent as placement sees it.
-type Status struct {
-	ID, Host, URL string
-	Attributes    Attributes
-	Total         Amounts // zero if the master does not show it
-	TotalPorts    []PortRange
-	OtherRole     string // see Agent
-	Offered       Amounts
-	Holds         bool    // has an offer
-	Ports         int     // on offer
-	Used          Amounts // by Perigee's tasks, including their executors, or reserved for them
-	Storage       *Storage
-	Tasks         int
-	Lingering     int // executors waiting for another run
-	Active        bool
-	Barred        Barred
-	Held          string // reason for a user's hold, "" if there is none
-	Maintenance   Window
-	Images        Images
-	Claims        []Claim
-	MesosBarred   Barred // Barred, apart from a user's hold
-	Drain         DrainStage
-	HeldFor       []api.Holder        // its claim, and the places that it keeps
-	Preemptible   bool                // production could preempt tasks or idle reservations outside production there
-	Unregistered  bool                // known only from its tasks
-	Retired       bool                // see Placer.SetRetired
-	Reservations  []*ReservedInstance // of its machine
-	BareVolumes   []BareVolume
-	Headroom      Amounts  // see Placer.Headroom
-	Production    []string // the stages that reservations yield to
-}
-
-// Claim means that the tasks of Job keep those of Others off all agents that have the same value of
-// Attribute as this one.
-type Claim struct{ Job, Others, Attribute string }
-
-// Value returns the value of an attribute. The host name counts as one.
-func (a *Status) Value(attribute string) (value string, ok bool) {
-	if isHost(attribute) {
-		return a.Host, true
-	}
-	return a.Attributes.Attribute(attribute)
-}
-
-// UnschedulableReason returns why the agent gets no new tasks, "" if it does.
-func (a *Status) UnschedulableReason() string {
-	if a.Held != "" {
-		return a.Held
-	}
-	if !a.Active && a.Barred == BarredNot {
-		return noContact
-	}
-	return a.Barred.String()
-}
-
-// Agents returns all agents, sorted by host name and then id.
-func (p *Placer) Agents() []Status {
-	claims := map[string][]Claim{}
-	for key, c := range p.affinities {
-		if key.repeller != "" {
-			for host := range c.hosts {
-				claims[host] = append(claims[host],
-					Claim{Job: key.repeller, Others: key.jobs, Attribute: key.attribute})
-			}
-		}
-	}
-	all, production := slices.Grow([]Status(nil), len(p.all)), &Class{Production: true}
-	for _, a := range p.sortedAgents() {
-		all = append(all, Status{ID: a.id, Host: a.host, URL: a.url, Attributes: a.attributes,
-			Total: a.total, TotalPorts: a.totalPorts, Offered: a.free, OtherRole: a.otherRole,
-			Holds: len(a.offers) > 0, Ports: a.nports, Tasks: a.tasks, Lingering: a.lingering,
-			Used: a.used.Plus(a.storage.idle()), Storage: a.storage.listed,
-			Active: a.active, Barred: a.barred, Held: a.held, Maintenance: a.maintenance, Images: a.images,
-			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered,
-			Retired: p.retired[a.host], Reservations: a.reservations(), HeldFor: a.heldFor(),
-			Preemptible: p.Preempts && (a.nonProduction > 0 || a.yieldedTo(production) != Amounts{}),
-			Production:  p.ProductionStages, BareVolumes: p.bareVolumes[a.id], Headroom: p.Headroom})
-	}
-	return all
-}
-
 func (p *Placer) sortedAgents() []*agent {
 	if p.sorted == nil {
 		p.sorted = slices.SortedFunc(slices.Values(p.all), func(a, b *agent) int {
@@ -255,15 +195,22 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	for _, a := range p.agents {
 		a.listed = false
 	}
-	for _, known := range list {
+	for i := range list {
+		known := &list[i]
 		old := p.agents[known.ID]
-		joined = joined || known.Active && (old == nil || !old.active || old.reactivated || old.total != known.Total)
+		hasReturned := old == nil || !old.active || old.reactivated
 		a := p.agent(known.ID, known.Host, known.URL)
 		p.setAttributes(a, known.Host, known.Attributes)
-		a.total, a.active, a.listed, a.listedBarred = known.Total, known.Active, true, known.Barred
-		a.maintenance, a.totalPorts, a.reactivated = known.Maintenance, known.TotalPorts, false
-		a.storage.listed, a.storage.setAside = known.Storage, known.Storage.setAside()
-		a.otherRole = known.OtherRole
+		wasSetAside := a.otherRole != "" || a.shares != nil
+		isResized := p.syncRoles(a, known)
+		joined = joined || known.Active && (hasReturned || isResized)
+		if isResized && (wasSetAside || a.shares != nil) {
+			p.Recheck(a.id)
+		}
+		a.active, a.listed, a.listedBarred = known.Active, true, known.Barred
+		a.maintenance, a.reactivated = known.Maintenance, false
+		a.storage.setAside = known.Storage.setAside()
+		p.syncNeighbors(a, known)
 		a.compareAllocated(known.AllocatedMemory, p.now)
 		p.setImages(a, known.Images)
 		wasBarred := a.barred != BarredNot
@@ -403,7 +350,7 @@ func (p *Placer) agentOrStandIn(id, host string) *agent {
 // forgetUnused drops an agent that the master does not have, once it has no tasks and no
 // offers.
 func (p *Placer) forgetUnused(a *agent) {
-	if a.tasks == 0 && len(a.offers) == 0 {
+	if a.tasks == 0 && len(a.offers)+len(a.parked) == 0 {
 		p.noteMissing(a)
 		delete(p.agents, a.id)
 		p.withGPUs += boolDelta(a.hasGPUs, false)
@@ -435,6 +382,7 @@ func (p *Placer) setAttributes(a *agent, host string, attributes Attributes) {
 	}
 	if a.host != host || a.set != set || a.attributes == nil {
 		a.host, a.attributes, a.set, a.held, a.lastResort = host, attributes, set, p.held[host], p.lastResort[host]
+		a.dedications = dedication.Of(p.Dedication, host, attributes.All)
 		p.groupings, p.hosts, p.sorted = nil, nil, nil
 		if a.tasks > 0 || attributes != nil && len(a.reservations()) > 0 {
 			p.reindexAgent(a)
@@ -442,11 +390,13 @@ func (p *Placer) setAttributes(a *agent, host string, attributes Attributes) {
 	}
 }
 
-// LoadAgents sets the saved start times and attributes of the agents that were added before these were known.
+// LoadAgents sets the saved start times, attributes and dedications of the agents that were added before these were
+// known.
 func (p *Placer) LoadAgents() {
 	for _, a := range p.all {
 		saved := p.savedAgent(a.id)
 		a.starts.set(saved.GetStartTurn())
 		p.setAttributes(a, a.host, attributesOf(saved))
 	}
+	p.ApplyDedications()
 }

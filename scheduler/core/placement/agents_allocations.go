@@ -22,19 +22,19 @@ func (p *Placer) Residents(agent string) iter.Seq[Task] {
 	}
 }
 
-// allocation compares the memory that Mesos has allocated to our role on an agent with that of the known tasks.
+// allocation compares the memory that Mesos has allocated to our roles on an agent with that of the known tasks.
 type allocation struct {
-	released         int64 // by tasks that ended since the last list, which the next one may still count
-	unexplainedSince int64 // Unix ms; 0 if the known tasks explained the last list
-	hasExcess        bool  // the last list had more than the known tasks use
+	released         Amounts // by tasks that ended since the last list, which the next one may still count
+	unexplainedSince int64   // Unix ms; 0 if the known tasks explained the last list
+	hasExcess        bool    // the last list had more than the known tasks use
 }
 
 // compareAllocated checks an agent's entry in the master's list. A master that hides the role shows no allocation at
 // all, which rules out nothing.
 func (a *agent) compareAllocated(memory, now int64) {
-	excess := memory > a.used.Memory+a.allocation.released && a.lingering == 0
-	hidden := memory == 0 && a.tasks > 0 && a.allocation.released == 0
-	a.allocation.released = 0
+	excess := memory > a.used.Memory+a.allocation.released.Memory && a.lingering == 0
+	hidden := memory == 0 && a.tasks > 0 && a.allocation.released.Memory == 0
+	a.allocation.released = Amounts{}
 	a.allocation.hasExcess = excess
 	switch {
 	case !a.active || !excess && !hidden:

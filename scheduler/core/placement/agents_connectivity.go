@@ -10,7 +10,7 @@ func (p *Placer) NeedsLostAgent(cl *Class, agents int) bool {
 	known, mayFit := 0, false
 	note := func(a *agent) {
 		known++
-		mayFit = mayFit || a.total == (Amounts{}) || cl.fitsIdle(a)
+		mayFit = mayFit || a.isOfUnknownSize() || cl.fitsIdle(a)
 	}
 	for _, a := range p.all {
 		if a.registered && a.active && cl.fitsIdle(a) {

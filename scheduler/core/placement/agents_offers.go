@@ -2,7 +2,7 @@ package placement
 
 import "slices"
 
-// Offer is an offer of an agent's resources, allocated to our role.
+// Offer is an offer of an agent's resources, allocated to one of our roles.
 type Offer struct {
 	ID         string
 	Agent      string
@@ -16,6 +16,9 @@ type Offer struct {
 	// Maintenance is when the agent is about to leave.
 	Maintenance Window
 	Storage     *Storage
+	Role        string // "" for the scheduler's own
+	// HasReservation means that some of the resources are only for Role, which is a further one.
+	HasReservation bool
 }
 
 // presizeAt is the number of offers from which memory is preallocated for all of them.
@@ -40,6 +43,12 @@ func (p *Placer) AddOffers(list []Offer) {
 		p.EligibilityChanged = p.EligibilityChanged || !a.active || !a.registered
 		a.reactivated = a.reactivated || !a.active
 		a.active, a.registered = true, true
+		if !p.admitOffer(a, &o) {
+			continue
+		}
+		if a.otherRole != "" && o.Role == "" && o.Free.CPUs > 0 && o.Free.Memory > 0 {
+			a.otherRole, p.EligibilityChanged = "", true // the reservation has ended since the last list
+		}
 		if len(a.offers) == 0 {
 			a.since = p.now
 		}
@@ -58,7 +67,8 @@ func (p *Placer) Rescind(id string) {
 		return
 	}
 	delete(p.agentByOffer, id)
-	a.offers = slices.DeleteFunc(a.offers, func(o Offer) bool { return o.ID == id })
+	isRescinded := func(o Offer) bool { return o.ID == id }
+	a.offers, a.parked = slices.DeleteFunc(a.offers, isRescinded), slices.DeleteFunc(a.parked, isRescinded)
 	p.recount(a)
 }
 
@@ -67,14 +77,18 @@ func (p *Placer) ClearOffers() {
 	for len(p.offered) > 0 {
 		p.release(p.offered[len(p.offered)-1])
 	}
+	p.clearTurns()
 	p.clearFresh()
 }
 
-// ReleaseOffers drops all offers of the agents that have had one since the given time or longer, and returns their IDs.
-// oldest is the arrival time of the oldest remaining offer, 0 if there is none.
-func (p *Placer) ReleaseOffers(since int64) (ids []string, oldest int64) {
+// ReleaseOffers drops a role's offers of the agents that have had one since the given time or longer, and returns their
+// IDs. oldest is the arrival time of its oldest remaining offer, 0 if there is none.
+func (p *Placer) ReleaseOffers(role string, since int64) (ids []string, oldest int64) {
 	for i := len(p.offered) - 1; i >= 0; i-- {
 		a := p.offered[i]
+		if a.role != role {
+			continue
+		}
 		if a.since <= since {
 			ids = append(ids, p.release(a)...)
 		} else if oldest == 0 || a.since < oldest {
@@ -84,9 +98,17 @@ func (p *Placer) ReleaseOffers(since int64) (ids []string, oldest int64) {
 	return ids, oldest
 }
 
-// NumOffers returns the number of held offers, and NumOffering the number of agents that made them.
-func (p *Placer) NumOffers() int   { return len(p.agentByOffer) }
-func (p *Placer) NumOffering() int { return len(p.offered) }
+// NumOffers returns the number of held offers.
+func (p *Placer) NumOffers() int { return len(p.agentByOffer) }
+
+// IsOffering reports whether some agent has its offers in a role.
+func (p *Placer) IsOffering(role string) bool {
+	isInRole := func(a *agent) bool { return a.role == role && len(a.offers) > 0 }
+	if role == "" {
+		return slices.ContainsFunc(p.offered, isInRole)
+	}
+	return slices.ContainsFunc(p.turning, isInRole)
+}
 
 // release drops an agent's offers, which were used or declined, and returns their ids.
 func (p *Placer) release(a *agent) []string {
@@ -144,14 +166,20 @@ func (p *Placer) clearFresh() {
 	p.fresh = p.fresh[:0]
 }
 
-// Take returns the IDs of an agent's offers for a launch outside the queue, or nil unless they cover need.
-func (p *Placer) Take(agent string, need Amounts) []string {
+// Take returns the IDs of an agent's offers for a launch outside the queue, or nil unless they are in a role and cover
+// need.
+func (p *Placer) Take(agent, role string, need Amounts) []string {
 	a := p.agents[agent]
-	if a == nil || len(a.offers) == 0 || !a.free.covers(need) {
+	if a == nil || len(a.offers) == 0 || a.role != role || !a.free.covers(need) {
 		return nil
 	}
+	return p.TakeAll(agent)
+}
+
+// TakeAll returns the IDs of the offers of an agent that has some.
+func (p *Placer) TakeAll(agent string) []string {
 	p.WantsOffers = true // for the rest of them
-	return p.release(a)
+	return p.release(p.agents[agent])
 }
 
 // Recheck retries the queued tasks on an agent after a change that causes no offer.
@@ -161,6 +189,7 @@ func (p *Placer) Recheck(agent string) {
 	case len(a.offers) == 0:
 		p.WantsOffers = true // they may have been declined
 	default:
+		p.WantsOffers = p.WantsOffers || a.shares != nil // those of its other roles
 		p.markFresh(a)
 	}
 }

@@ -10,6 +10,7 @@ import "fmt"
 type Quota struct {
 	Role, Resource string
 	Limit, Used    int64
+	IsFurther      bool // Role is not the scheduler's own
 }
 
 // amountIn returns the amount of the quota's resource.
@@ -25,10 +26,20 @@ func (q *Quota) amountIn(a Amounts) int64 {
 	return a.Disk
 }
 
-// exceededQuota returns a quota that need would exceed, nil if there is none.
-func (p *Placer) exceededQuota(need Amounts) *Quota {
+// binds reports whether a quota is for the role of a class.
+func (q *Quota) binds(cl *Class) bool {
+	if q.IsFurther {
+		return q.Role == cl.role
+	}
+	return cl.role == ""
+}
+
+// exceededQuota returns a quota that the need of a class would exceed, nil if there is none.
+func (p *Placer) exceededQuota(cl *Class) *Quota { return p.quotaExceededBy(cl, cl.need) }
+
+func (p *Placer) quotaExceededBy(cl *Class, need Amounts) *Quota {
 	for i := range p.Quotas {
-		if q := &p.Quotas[i]; q.amountIn(need) > 0 && q.Used+q.amountIn(need) > q.Limit {
+		if q := &p.Quotas[i]; q.binds(cl) && q.amountIn(need) > 0 && q.Used+q.amountIn(need) > q.Limit {
 			return q
 		}
 	}

@@ -10,7 +10,7 @@ func (p *Placer) MaxMemory(cl *Class, requests Amounts) (memory int64) {
 	others := requests.Plus(overhead)
 	others.Memory = 0
 	for i := 0; i < len(p.all) && memory < requests.Memory; i++ {
-		a := p.all[i]
+		a := p.all[i].in(cl.role)
 		if p.isRuledOut(a, cl) {
 			continue
 		}
@@ -27,5 +27,5 @@ func (p *Placer) MaxMemory(cl *Class, requests Amounts) (memory int64) {
 // isRuledOut reports whether a class could not use an agent even after its hold or maintenance.
 func (p *Placer) isRuledOut(a *agent, cl *Class) bool {
 	isOutOfRegion := a.mesosBarred == BarredRegion && !cl.leavesRegion
-	return p.retired[a.host] || a.mesosBarred == BarredGPUs || isOutOfRegion || !cl.meets(a)
+	return p.retired[a.host] || a.mesosBarred == BarredGPUs || isOutOfRegion || !cl.suits(a)
 }

@@ -119,7 +119,7 @@ func (p *Placer) HoldCapacity(visits int) (next int64) {
 		case !l.class.mayLaunch():
 		case l.pinned:
 			p.holdForPinned(l)
-		case p.Claims(l.class) == 0 && p.Wait(l.head()) == "" && p.exceededQuota(l.class.need) == nil:
+		case p.Claims(l.class) == 0 && p.Wait(l.head()) == "" && p.exceededQuota(l.class) == nil:
 			holds = p.holdFor(l, holds)
 		}
 	}
@@ -170,7 +170,7 @@ func (c *claim) isFutile(now int64) bool {
 
 // renewHold updates a hold, and reports whether the services on its agent still leave enough.
 func (p *Placer) renewHold(c *claim) bool {
-	a, before := c.agent, c.backfillUntil
+	a, before := c.agent.in(c.class.role), c.backfillUntil
 	free := c.class.roomOn(a, a.available())
 	at, ok := p.roomAt(a, c.footprint(), free, c.since)
 	c.backfillUntil = at
@@ -178,7 +178,7 @@ func (p *Placer) renewHold(c *claim) bool {
 		c.until = p.now + offerWait
 	}
 	if at > max(before, p.now) && len(a.offers) > 0 {
-		p.markFresh(a)
+		p.markFresh(c.agent)
 	}
 	if !ok && a.total != (Amounts{}) { // its offers may be on their way
 		_, ok = p.roomAt(a, c.footprint(), c.class.roomOn(a, a.unused()), c.since)
@@ -193,7 +193,7 @@ func (p *Placer) roomAt(a *agent, need, free Charge, after int64) (at int64, ok 
 	p.Visits += len(a.residents)
 	for i := range a.residents {
 		switch r := &a.residents[i]; {
-		case !r.isTransient():
+		case !r.isTransient(), r.class.role != a.role:
 		case r.since > after:
 			free = free.Plus(r.class.footprint())
 		default:
@@ -215,6 +215,7 @@ func (p *Placer) waitOn(cl *Class, a *agent, f filter) (wait int64, ok bool) {
 	if !f.isCapacity() && f != byPorts || a.claim != nil && (!a.claim.isHold() || !cl.displaces(a.claim)) {
 		return 0, false
 	}
+	a = a.in(cl.role)
 	at, ok := p.roomAt(a, cl.footprint(), cl.roomOn(a, a.available()), p.now)
 	return at - p.now, ok
 }
@@ -306,9 +307,10 @@ func (p *Placer) reclaimable(cl *Class, a *agent) (sum Amounts) {
 	p.Visits += len(a.residents) / residentsPerVisit
 	for i := range a.residents {
 		r := &a.residents[i]
-		if p.Preempts && !r.class.Production && cl.outranks(cl.priority, r) ||
-			r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
-				r.expectedEnd(p.now) <= p.now+endsSoon {
+		mayBePreempted := p.Preempts && !r.class.Production && cl.outranks(cl.priority, r)
+		leavesSoon := r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
+			r.expectedEnd(p.now) <= p.now+endsSoon
+		if mayBePreempted || leavesSoon && r.class.role == cl.role {
 			sum = sum.Plus(r.class.TaskNeed())
 		}
 	}

@@ -79,6 +79,8 @@ func (cl *Class) outranks(priority int32, r *resident) bool {
 	switch {
 	case !cl.Production || r.class.family == cl.family || cl.isNear(r.class):
 		return false
+	case r.class.role != cl.role: // it may free only reservations that the class cannot use
+		return false
 	case !r.class.Production:
 		return true
 	}
@@ -263,7 +265,7 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, agents []*agent
 	p.Visits += len(agents)
 	for _, a := range agents {
 		hasLapsedClaim := a.hasLapsedClaim()
-		a = a.forPreemption()
+		a = a.in(cl.role).forPreemption()
 		// The offers of an agent and its tasks may add up to more than its size: a launch may have failed.
 		isTooSmall := a.total.CPUs < cl.need.CPUs || a.total.Memory < cl.need.Memory
 		if !a.active || a.total == (Amounts{}) || isTooSmall || a.isPreempted() {

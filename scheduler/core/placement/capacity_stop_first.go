@@ -32,7 +32,7 @@ func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 	if s.Demand.Agent != "" {
 		return "", p.reservationObstacle(s)
 	}
-	if q := p.exceededQuota(s.Next.need.Above(s.Class.TaskNeed())); q != nil {
+	if q := p.quotaExceededBy(s.Next, s.Next.need.Above(s.Class.TaskNeed())); q != nil {
 		return "", q.describe(s.Next.need.Above(s.Class.TaskNeed()))
 	}
 	defer p.assumeStopped(s)()
@@ -101,7 +101,7 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 
 // afterStop returns a copy of an agent as the replacement would find it.
 func (p *Placer) afterStop(s Stop, original *agent) *agent {
-	original = p.reclaimed(s.Next, original.withoutOverlap())
+	original = p.reclaimed(s.Next, original.in(s.Next.role).withoutOverlap())
 	a, freed := *original, Amounts{}
 	if s.Pin != "" || s.Demand.Agent != "" {
 		a = *p.forPinned(original)
@@ -123,8 +123,11 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 		}
 	}
 	if a.id == s.Task.Agent {
-		a.free, a.used = a.available().Plus(freed), Amounts{}
+		a.free, a.used, a.apart = a.available().Plus(freed), Amounts{}, Amounts{}
 		freed, a.total, a.storage.setAside = s.Class.TaskNeed(), a.free, Amounts{}
+		if s.Class.role != s.Next.role { // what it frees may be reserved for its role
+			freed = Amounts{}
+		}
 	}
 	if a.total != (Amounts{}) || a.id == s.Task.Agent { // otherwise it is unknown
 		a.total = a.total.Plus(freed)
@@ -157,6 +160,7 @@ func (p *Placer) otherAgentFor(s Stop) *agent {
 	}
 	for _, a := range p.sortedAgents() {
 		p.Visits++
+		a = a.in(s.Next.role)
 		if a.id == s.Task.Agent || len(a.offers) == 0 && (s.IsQueued || !a.registered || !a.listed) {
 			continue
 		}
@@ -202,7 +206,7 @@ func (p *Placer) LimitedEverywhere(cl *Class) bool {
 	}
 	p.prepareRules(cl)
 	for _, a := range p.agents {
-		if a.total == (Amounts{}) || cl.rulesReject(a) == fits {
+		if a.isOfUnknownSize() || cl.rulesReject(a) == fits {
 			return false
 		}
 	}
@@ -215,7 +219,8 @@ func (p *Placer) CanOverlap(cl *Class, old *record.Task) bool {
 	needsItsPort := cl.NeedsPortOf(old)
 	return slices.ContainsFunc(p.all, func(a *agent) bool {
 		rejects := func(r *rule) bool { return r.filter != byFixedPort && r.rejects(cl, a) }
-		return !(needsItsPort && a.id == old.Agent) && !slices.ContainsFunc(cl.rules, rejects)
+		isOpen := cl.setAsideRejects(a) == fits
+		return isOpen && !(needsItsPort && a.id == old.Agent) && !slices.ContainsFunc(cl.rules, rejects)
 	})
 }
 
@@ -228,7 +233,7 @@ func (p *Placer) FitsNowhere(cl *Class, waited int64) bool {
 	p.prepareRules(cl)
 	for _, a := range p.all {
 		p.Visits++
-		if a.total == (Amounts{}) {
+		if a.isOfUnknownSize() {
 			return false
 		}
 		if f, _ := cl.wouldReject(a); f.hasRoom() && waited < offerWait {

@@ -124,7 +124,7 @@ func (p *Placer) preemptOnly(
 // wouldMakeRoom reports whether the end of all eligible residents of an agent would leave enough for a class.
 func (p *Placer) wouldMakeRoom(a *agent, cl *Class, isEligible func(*resident) bool) bool {
 	p.Visits += len(a.residents) / residentsPerVisit
-	room, hasEligible := a.available().Plus(a.yieldedTo(cl)), false
+	room, hasEligible := a.in(cl.role).available().Plus(a.yieldedTo(cl)), false
 	for i := range a.residents {
 		if r := &a.residents[i]; isEligible(r) {
 			room = room.Plus(r.class.need)

@@ -31,6 +31,13 @@ type Class struct {
 	Surge func() Charge
 	// IsMountTaken reports whether a mount disk belongs to a volume. Only classes with volumes need it.
 	IsMountTaken func(host, root string) bool
+	// RoleObstacle is the result of RolePolicy.Obstacle.
+	RoleObstacle string
+
+	role           string   // "" for the scheduler's own
+	wantsDedicated bool     // see api.Spec.Dedicated
+	selecting      []string // see selectingAttributes
+	isChoosy       bool     // agents that are not set aside may not suit it
 
 	*family
 	siblings     *Siblings
@@ -113,6 +120,9 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), shares: req.shares, isSlow: req.isSlow()}
 	cl.setVolumes(spec)
 	cl.isPerAgent = spec.PerAgent
+	cl.role, cl.wantsDedicated = spec.MesosRole, spec.Dedicated
+	cl.isChoosy = cl.role != "" || cl.wantsDedicated
+	cl.selecting = selectingAttributes(cl.constraints.all)
 	cl.timings.timeout = spec.Timeout.Millis()
 	if spec.Stop != nil {
 		drain, _ := spec.Drains() // a victim has no optional one

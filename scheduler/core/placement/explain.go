@@ -35,17 +35,14 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	p.prepareRules(cl)
 	var counts [numFilters]int
 	var maxFree [numFilters]int64
-	var examples, reserved [numFilters]*agent
+	var examples [numFilters]*agent
 	var nearest *agent
 	shortest := int64(0)
 	p.Visits += len(p.all)
 	for _, a := range p.all {
 		f, short := cl.wouldReject(a)
 		counts[f]++
-		examples[f] = firstByName(examples[f], a)
-		if a.otherRole != "" && (f == byOffer || f.isCapacity()) {
-			reserved[f] = firstByName(reserved[f], a)
-		}
+		examples[f] = cl.betterExample(f, examples[f], a)
 		maxFree[f] = max(maxFree[f], cl.freeOn(a, f))
 		if f == byCPUs || f == byMemory || f == byDisk || f == byPorts || f == byFreeGPUs && a.hasGPUs {
 			if nearest == nil || short < shortest || short == shortest && a.host < nearest.host {
@@ -59,9 +56,6 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	for f := fits + 1; f < numFilters; f++ {
 		if counts[f] > 0 {
 			detail := cl.detail(f, maxFree[f]) + cl.example(f, examples[f])
-			if a := reserved[f]; a != nil {
-				detail += fmt.Sprintf("; %s is reserved for the role %s, which Perigee cannot use", a.host, a.otherRole)
-			}
 			if counts[fits] == 0 && (f == byConstraint || f == byLimit) {
 				detail += p.misspellingHint(cl)
 			}
@@ -77,7 +71,7 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	if i := slices.IndexFunc(p.claims, func(c *claim) bool { return c.class == cl && c.isActive() }); i >= 0 {
 		reason.Summary += "; " + p.claims[i].describe()
 	}
-	if q := p.exceededQuota(cl.need); q != nil && counts[fits] == 0 {
+	if q := p.exceededQuota(cl); q != nil && counts[fits] == 0 {
 		reason.Summary, reason.Refused = q.describe(cl.need), nil
 		reason.Diagnosis = q.diagnose(cl.Job)
 		return reason
@@ -130,6 +124,24 @@ func firstByName(a, b *agent) *agent {
 	return a
 }
 
+// betterExample returns the agent that says more about why a filter rejects both. a may be nil.
+func (cl *Class) betterExample(f filter, a, b *agent) *agent {
+	if f != byDedication || a == nil {
+		return firstByName(a, b)
+	}
+	closeness := func(x *agent) int {
+		isDedicated := x.dedications != nil
+		return boolDelta(false, isDedicated) + boolDelta(false, isDedicated && x.dedications.Admits(cl.Job))
+	}
+	switch order := cmp.Compare(closeness(a), closeness(b)); {
+	case order > 0:
+		return a
+	case order < 0:
+		return b
+	}
+	return firstByName(a, b)
+}
+
 // example returns a suffix for a filter's detail that says why it rejects one agent, or "".
 func (cl *Class) example(f filter, a *agent) string {
 	if problem := cl.diagnose(f, a); problem != "" {
@@ -140,6 +152,13 @@ func (cl *Class) example(f filter, a *agent) string {
 
 // diagnose returns why a filter rejects an agent, as a predicate; "" if its detail says it all.
 func (cl *Class) diagnose(f filter, a *agent) string {
+	a = a.in(cl.role)
+	if f == byRole {
+		return cl.roleProblem(a)
+	}
+	if f == byDedication {
+		return cl.dedicationProblem(a)
+	}
 	if f == byClaim {
 		if k := cl.keeperOn(a); k != nil {
 			return "keeps capacity for " + cl.nameOf(k.Class.Job)
@@ -209,6 +228,7 @@ const hidden = 1
 
 // freeOn returns how much an agent has free of the resource that a filter checks.
 func (cl *Class) freeOn(a *agent, f filter) int64 {
+	a = a.in(cl.role)
 	free := cl.usable(a, a.available()).Max(Amounts{})
 	switch f {
 	case byCPUs:
@@ -224,7 +244,7 @@ func (cl *Class) freeOn(a *agent, f filter) int64 {
 	case byStarts:
 		return int64(a.starts.inFlight)
 	case byOffer:
-		if a.listed && a.total == (Amounts{}) && a.otherRole == "" {
+		if a.listed && a.total == (Amounts{}) {
 			return hidden
 		}
 	}
@@ -239,6 +259,10 @@ func (cl *Class) detail(f filter, limit int64) string {
 		}
 	}
 	switch f {
+	case byRole:
+		return cl.roleText()
+	case byDedication:
+		return cl.dedicationText()
 	case byHeld:
 		return BarredHeld.String()
 	case byDeactivated:

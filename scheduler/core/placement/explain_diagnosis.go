@@ -33,27 +33,33 @@ var obstacles = [numFilters]obstacle{
 	byRegion:      {"are in another region", askOperator},
 	byImages:      {"cannot run this kind of container", "Ask an operator to check the agents' containerizers."},
 	byConstraint:  {"do not meet the job's constraints", "Correct the constraints, or add agents that meet them."},
-	byLimit:       {"have reached the job's placement limit", "Raise the limit, run fewer instances, or add agents."},
-	byFixedPort:   {"cannot provide a fixed port of the job", "Choose another port, or free that one."},
-	byShare:       {"would break the job's minimum shares", "Lower the shares, or add agents that count for them."},
-	byNear:        {"lack a job that this one must be near", "Start that job, or remove the rule."},
-	byApart:       {"have a job that this one must be apart from", "Add agents, or remove the rule."},
-	byVolume:      {"cannot hold the job's volumes", "Ask for smaller volumes, or add agents with room for them."},
-	byChoice:      {"would spread the job's volumes unevenly", "Make room on the agents that have fewer of them."},
-	byClaim:       {"keep their capacity for other tasks", "Wait for those tasks, or add agents."},
-	byCPUs:        {"have too few free CPUs", makeRoom},
-	byMemory:      {"have too little free memory", makeRoom},
-	byDisk:        {"have too little free disk space", makeRoom},
-	byFreeGPUs:    {"have too few free GPUs", makeRoom},
-	byPorts:       {"have too few free ports", "Stop other tasks, or add agents."},
-	byActive:      {"have no contact with the Mesos master", "Ask an operator to check the agents."},
+	byRole: {"lack resources in the job's Mesos role",
+		"Check the job's `mesos_role`, or ask an operator to add agents for that role."},
+	byDedication: {"are not open to this job by their dedications",
+		"Check the job's `dedicated`, or ask an operator to dedicate agents to it."},
+	byLimit:     {"have reached the job's placement limit", "Raise the limit, run fewer instances, or add agents."},
+	byFixedPort: {"cannot provide a fixed port of the job", "Choose another port, or free that one."},
+	byShare:     {"would break the job's minimum shares", "Lower the shares, or add agents that count for them."},
+	byNear:      {"lack a job that this one must be near", "Start that job, or remove the rule."},
+	byApart:     {"have a job that this one must be apart from", "Add agents, or remove the rule."},
+	byVolume:    {"cannot hold the job's volumes", "Ask for smaller volumes, or add agents with room for them."},
+	byChoice:    {"would spread the job's volumes unevenly", "Make room on the agents that have fewer of them."},
+	byClaim:     {"keep their capacity for other tasks", "Wait for those tasks, or add agents."},
+	byCPUs:      {"have too few free CPUs", makeRoom},
+	byMemory:    {"have too little free memory", makeRoom},
+	byDisk:      {"have too little free disk space", makeRoom},
+	byFreeGPUs:  {"have too few free GPUs", makeRoom},
+	byPorts:     {"have too few free ports", "Stop other tasks, or add agents."},
+	byActive:    {"have no contact with the Mesos master", "Ask an operator to check the agents."},
 }
 
 // diagnoseRefusals returns why no agent takes the tasks of a class. counts has the agents that each filter rejects.
 func (p *Placer) diagnoseRefusals(cl *Class, counts *[numFilters]int) api.Diagnosis {
 	d := api.Diagnosis{Consequence: StaysPending, Command: "perigee explain " + cl.Job}
 	var causes, nextSteps []string
-	for _, find := range []func(*Class) (cause, nextStep string){p.findUnmetRules, p.findOversize} {
+	for _, find := range []func(*Class) (cause, nextStep string){
+		p.findRoleObstacle, p.findUnmetRules, p.findOversize,
+	} {
 		if cause, nextStep := find(cl); cause != "" {
 			causes, nextSteps = append(causes, cause), append(nextSteps, nextStep)
 		}
@@ -75,6 +81,14 @@ func (p *Placer) diagnoseRefusals(cl *Class, counts *[numFilters]int) api.Diagno
 		d.Cause = "No agent can take the task: " + joinWithAnd(predicates, ", and ") + "."
 	}
 	return d
+}
+
+// findRoleObstacle returns the cause if a class may not use its role at all.
+func (p *Placer) findRoleObstacle(cl *Class) (cause, nextStep string) {
+	if obstacle := cl.roleObstacle(p); cl.role != "" && obstacle != "" {
+		return "The job's Mesos role `" + cl.role + "` " + obstacle + ".", "Ask an operator to allow the role."
+	}
+	return "", ""
 }
 
 // findUnmetRules returns the cause if the attributes of the agents alone rule all of them out.
@@ -116,22 +130,13 @@ const (
 
 // missingAttributes returns the attributes that a class requires, and that no agent has.
 func (p *Placer) missingAttributes(cl *Class) []string {
-	required := slices.Clone(cl.spread)
-	for _, con := range cl.constraints.all {
-		if !con.Match(noAttributes{}) {
-			required = append(required, con.Name())
-		}
-	}
+	required := slices.Concat(cl.spread, cl.selecting)
 	for _, l := range cl.limits {
 		required = append(required, l.attribute)
 	}
 	slices.Sort(required)
 	return slices.DeleteFunc(slices.Compact(required), p.hasAttribute)
 }
-
-type noAttributes struct{}
-
-func (noAttributes) Attribute(string) (string, bool) { return "", false }
 
 func (p *Placer) hasAttribute(name string) bool {
 	return slices.ContainsFunc(p.all, func(a *agent) bool { return a.has(name) })
@@ -152,10 +157,16 @@ func (p *Placer) attributeNames() []string {
 func (p *Placer) findOversize(cl *Class) (cause, nextStep string) {
 	var largest Amounts
 	for _, a := range p.all {
+		if a = a.in(cl.role); cl.setAsideRejects(a) != fits {
+			continue
+		}
 		if a.total == (Amounts{}) { // its size is not known
 			return "", ""
 		}
 		largest = largest.Max(a.total)
+	}
+	if largest == (Amounts{}) { // all agents are set aside
+		return "", ""
 	}
 	if cl.need.GPUs > 0 && p.withGPUs == 0 { // without the setting, the totals of agents lack their GPUs
 		return "No agent offers GPUs to Perigee.",

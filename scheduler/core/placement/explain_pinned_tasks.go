@@ -70,7 +70,7 @@ func (p *Placer) ExplainPinned(t Task) string {
 
 func (p *Placer) explainOn(cl *Class, agent string) string {
 	a, host := p.agents[agent], cmp.Or(p.HostOf(agent), "agent "+agent)
-	switch f, q := p.rejectsPinned(cl, a), p.exceededQuota(cl.need); {
+	switch f, q := p.rejectsPinned(cl, a), p.exceededQuota(cl); {
 	case f == byWait:
 		return cl.binding.Wait
 	case f == byActive:

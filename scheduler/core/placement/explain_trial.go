@@ -44,6 +44,11 @@ func NewTrial(agents []Status, quotas []Quota, overhead Amounts, spec *api.Spec,
 	_, stage, _ := api.JobKey(spec.Job).Split()
 	cl.Production = len(agents) > 0 && slices.Contains(agents[0].Production, stage)
 	for i, a := range agents {
+		a = a.In(cl.role)
+		var roles []RoleSize
+		if hasShare := cl.role != "" && len(a.Roles) == 1 && a.Roles[0].Role == cl.role; hasShare {
+			roles = []RoleSize{{Role: cl.role, Total: a.Total, TotalPorts: a.TotalPorts}}
+		}
 		known = append(known, Agent{
 			ID:         a.ID,
 			Host:       a.Host,
@@ -52,14 +57,18 @@ func NewTrial(agents []Status, quotas []Quota, overhead Amounts, spec *api.Spec,
 			Total:      a.Total,
 			TotalPorts: a.TotalPorts,
 			OtherRole:  a.OtherRole,
+			Roles:      roles,
 			Active:     a.Active,
 			Barred:     a.Barred,
 			Images:     a.Images,
 		})
 		offer := Offer{ID: fmt.Sprint(i), Agent: a.ID, Host: a.Host, URL: a.URL, Attributes: a.Attributes,
 			Free: a.Offered, Barred: a.Barred}
+		if roles != nil {
+			offer.Role, offer.HasReservation = cl.role, true
+		}
 		if a.Storage != nil {
-			offer.Storage = &Storage{Mounts: a.Storage.Mounts}
+			offer.Storage = &Storage{Mounts: a.Storage.Mounts, Unreservable: a.Storage.Unreservable.Above(a.Used)}
 		}
 		ports := a.Ports
 		if !a.Holds {
@@ -179,15 +188,16 @@ func (t *Trial) Vacate(task *record.Task, stays bool, spec *api.Spec) {
 // chargeQuotas adds amounts to the use of the quotas, n times.
 func (t *Trial) chargeQuotas(a Amounts, n int64) {
 	for i := range t.placer.Quotas {
-		q := &t.placer.Quotas[i]
-		q.Used += n * q.amountIn(a)
+		if q := &t.placer.Quotas[i]; q.binds(t.class) {
+			q.Used += n * q.amountIn(a)
+		}
 	}
 }
 
 // Place places one more task, and reports whether it fit.
 func (t *Trial) Place() bool {
 	cl := t.class
-	if t.placer.exceededQuota(cl.need) != nil {
+	if t.placer.exceededQuota(cl) != nil {
 		return false
 	}
 	t.placer.resolveAffinity(cl)
@@ -214,7 +224,7 @@ func (t *Trial) occupy(a *agent) {
 // copyEligibility gives an agent of a trial the state that the master's list lacks.
 func (p *Placer) copyEligibility(s *Status) {
 	a := p.agents[s.ID]
-	a.registered = !s.Unregistered
+	a.registered, a.dedications, p.RefusedRoles = !s.Unregistered, s.Dedications, s.RefusedRoles
 	if s.Barred == BarredHeld {
 		a.mesosBarred, a.held = s.MesosBarred, s.Held
 	}
@@ -225,11 +235,21 @@ func (p *Placer) copyEligibility(s *Status) {
 // Eligibility returns whether an agent would have an instance of a per-agent service.
 func (t *Trial) Eligibility(agent string) Eligibility { return t.placer.Eligibility(t.class, agent) }
 
+// SetAsideReason returns how a role or a dedication keeps the spec off an agent that meets its constraints, as a
+// predicate, or "".
+func (t *Trial) SetAsideReason(agent string) string {
+	a := t.placer.agents[agent]
+	if f := t.class.setAsideRejects(a); f != fits && t.class.meets(a) {
+		return t.class.diagnose(f, a)
+	}
+	return ""
+}
+
 // PlaceOn places a task that is pinned to an agent. It returns why the task does not fit, or "" if it does.
 func (t *Trial) PlaceOn(agent string) (problem string) {
 	p, a := t.placer, t.placer.agents[agent]
 	p.prepareRules(t.class)
-	if p.exceededQuota(t.class.need) != nil || p.rejectsPinned(t.class, a) != fits {
+	if p.exceededQuota(t.class) != nil || p.rejectsPinned(t.class, a) != fits {
 		return p.explainOn(t.class, agent)
 	}
 	t.occupy(a)
@@ -240,7 +260,7 @@ func (t *Trial) PlaceOn(agent string) (problem string) {
 // "".
 func (t *Trial) Explain(held string) api.PendingReason {
 	reason := t.placer.Explain(t.class, held)
-	if q := t.placer.exceededQuota(t.class.need); q != nil { // regardless of what agents have free
+	if q := t.placer.exceededQuota(t.class); q != nil { // regardless of what agents have free
 		reason.Summary, reason.Refused, reason.Nearest = q.describe(t.class.need), nil, ""
 	}
 	return reason

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,10 +17,7 @@ func (p *Placer) Warnings(cl *Class) []string {
 	case isEnough:
 		return nil
 	case len(totals) == 0:
-		return []string{
-			fmt.Sprintf("%s run this: %s%s",
-				p.noAgentCan(), cl.detail(byConstraint, 0), p.misspellingHint(cl)),
-		}
+		return []string{p.noAgentCan() + " run this: " + p.whyNoneSuits(cl)}
 	case !anyCovers(totals, cl.need):
 		return []string{fmt.Sprintf("%s run this, even when idle: %s",
 			p.noAgentCan(), p.shortage(cl.need, totals))}
@@ -30,6 +28,35 @@ func (p *Placer) Warnings(cl *Class) []string {
 			p.noAgentCan(), short)}
 	}
 	return nil
+}
+
+// whyNoneSuits describes what keeps a class off all agents, whatever their size. It names the rule that rejects the
+// agents which have passed the most others.
+func (p *Placer) whyNoneSuits(cl *Class) string {
+	var last filter
+	var example *agent
+	for _, a := range p.all {
+		f := cl.setAsideRejects(a)
+		if !cl.meets(a) {
+			f = byConstraint
+		} else if f == fits {
+			f = numFilters // it is only barred
+		}
+		if f > last {
+			last, example = f, nil
+		}
+		if f == last {
+			example = cl.betterExample(f, example, a)
+		}
+	}
+	switch last {
+	case byConstraint:
+		return cl.detail(last, 0) + p.misspellingHint(cl)
+	case numFilters:
+		return "those that suit it get no new tasks, such as " + example.host + ", which is " +
+			cmp.Or(example.held, example.barred.String())
+	}
+	return cl.detail(last, 0) + cl.example(last, example)
 }
 
 // noAgentCan returns the start of a warning, which a verb follows.
@@ -70,7 +97,10 @@ func (p *Placer) FitsIdleAgent(cl *Class) bool {
 }
 
 // fitsIdle reports whether an agent could run a class if it were idle. Whether a task has a place now is for CheckStop.
-func (cl *Class) fitsIdle(a *agent) bool { return a.total.Max(a.free).covers(cl.need) && cl.meets(a) }
+func (cl *Class) fitsIdle(a *agent) bool {
+	a = a.in(cl.role)
+	return a.total.Max(a.free).covers(cl.need) && cl.suits(a)
+}
 
 // KnowsSizes reports whether the total resources of any agent are known.
 func (p *Placer) KnowsSizes() bool {
@@ -100,11 +130,12 @@ func (p *Placer) FirstOversized(cl *Class, requests []Amounts) (index int, short
 // of them covers need, or if that is not known.
 func (p *Placer) agentTotals(cl *Class, need Amounts) (totals []Amounts, isEnough bool) {
 	for _, a := range p.all {
+		a = a.in(cl.role)
 		if cl.isReservedOn(a) {
 			a = p.forPinned(a)
 		}
 		switch {
-		case cl.isBarredFrom(a) || !cl.meets(a):
+		case cl.isBarredFrom(a) || !cl.suits(a):
 		case a.total == (Amounts{}) || a.total.covers(need):
 			return nil, true
 		case !anyCovers(totals, a.total):

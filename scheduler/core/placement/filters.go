@@ -22,6 +22,8 @@ const (
 	byRegion
 	byImages
 	byConstraint
+	byRole
+	byDedication
 	byLimit
 	byFixedPort
 	byShare
@@ -50,9 +52,9 @@ func (f filter) isCapacity() bool { return byCPUs <= f && f <= byFreeGPUs }
 func (f filter) isRivalry() bool { return f == byFixedPort || f == byApart }
 
 var filterNames = [numFilters]string{
-	"", "held", "deactivated", "gpus", "maintenance", "region", "images", "constraint", "limit", "fixed-port", "share",
-	"near", "apart", "volume", "spread", "claim", "cpus", "memory", "disk", "free-gpus", "ports", "starts", "agent",
-	"offer", "stray", "wait",
+	"", "held", "deactivated", "gpus", "maintenance", "region", "images", "constraint", "role", "dedication", "limit",
+	"fixed-port", "share", "near", "apart", "volume", "spread", "claim", "cpus", "memory", "disk", "free-gpus", "ports",
+	"starts", "agent", "offer", "stray", "wait",
 }
 
 // rule is a filter that depends on the agent and on the tasks there, not on what the
@@ -116,11 +118,17 @@ var rules = []rule{
 
 // rulesReject checks the filters that do not depend on offers.
 func (cl *Class) rulesReject(a *agent) filter {
+	a = a.in(cl.role)
 	if cl.isBarredFrom(a) {
 		return barredBy[a.barred]
 	}
 	if a.images.DockerOnly && len(cl.runtime.Containerizers) == 0 {
 		return byImages
+	}
+	if isSetAside := a.dedications != nil || a.otherRole != ""; isSetAside || cl.isChoosy {
+		if f := cl.setAsideRejects(a); f != fits && cl.meets(a) { // an unmet constraint is the plainer reason
+			return f
+		}
 	}
 	for _, r := range cl.rules {
 		if r.rejects(cl, a) {
@@ -223,6 +231,9 @@ func (cl *Class) rejects(a *agent) filter {
 	if a.free.Memory < cl.need.Memory {
 		return byMemory
 	}
+	if a.role != cl.role {
+		return byOffer
+	}
 	if f := cl.rulesReject(a); f != fits {
 		return f
 	}
@@ -258,6 +269,7 @@ func (cl *Class) shortfall(free Amounts, ports int) (f filter, missing int64) {
 // wouldReject is like rejects, but also works for agents that currently offer nothing, by using the resources that
 // Perigee's own tasks leave free. short grows with the amount missing, to find the agent that fits best.
 func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
+	a = a.in(cl.role)
 	ruled := cl.rulesReject(a)
 	if ruled != fits && ruled != byClaim {
 		return ruled, 0

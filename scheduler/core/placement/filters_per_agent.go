@@ -13,7 +13,7 @@ type Eligibility uint8
 const (
 	// Ineligible: the agent does not meet the constraints, or has been drained.
 	Ineligible Eligibility = iota
-	// Unsupported: the agent reports that it cannot run the task's containers.
+	// Unsupported: the agent reports that it cannot run the task's containers, or is set aside for other jobs.
 	Unsupported
 	// Absent: the agent makes no offers, and may or may not return.
 	Absent
@@ -71,6 +71,8 @@ func (p *Placer) eligibility(cl *Class, a *agent, meets func(*agent) bool) Eligi
 		return Absent
 	case !meets(a), a.mesosBarred == BarredRegion && !cl.leavesRegion:
 		return Ineligible
+	case !a.serves(cl.role), !cl.mayUse(a.dedications) && !cl.isReservedOn(a):
+		return Unsupported
 	case !a.active, a.mesosBarred == BarredGPUs, a.mesosBarred == BarredDeactivated:
 		return Absent
 	case drain == Draining, a.mesosBarred == BarredMaintenance:

@@ -12,7 +12,7 @@ import (
 // Begin, then report what happened, then call either Pass or Skip. After neither, new offers wait for the next Pass.
 type Placer struct {
 	queue
-	// Quotas are Mesos's limits for the framework's role.
+	// Quotas are Mesos's limits for the framework's roles.
 	Quotas []Quota
 	// WantsOffers means that more offers would help, because there is a new kind of demand or resources were freed. The
 	// caller resets it when it requests offers.
@@ -29,6 +29,12 @@ type Placer struct {
 	Reserver Reserver
 	// Headroom is what the verification of a BareVolume needs.
 	Headroom Amounts
+	// RefusedRoles are the further roles that Mesos does not let the scheduler subscribe to.
+	RefusedRoles []string
+	// Overhead is what an executor needs.
+	Overhead Amounts
+	// ClusterLabel is the VolumeLabel.Cluster of the scheduler's volumes.
+	ClusterLabel string
 	// Preempts means that preemption is enabled.
 	Preempts bool
 	// ProductionStages lets a Trial tell whether its spec is in production.
@@ -74,6 +80,11 @@ type Placer struct {
 	agentByOffer map[string]*agent // agents by the ids of held offers
 	// offered are the agents with held offers, in no particular order.
 	offered []*agent
+	// turning are the agents with further roles that have offers, and some that had.
+	turning      []*agent
+	useless      []string                      // see TakeUseless
+	dedications  map[string]*record.Dedication // by selector
+	listingSince int64                         // see BeginListing
 	// fresh are the agents with new offers since the last pass.
 	fresh []*agent
 	// sets numbers the distinct sets of attributes, to cache the results of constraints.
@@ -118,12 +129,13 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		agents: map[string]*agent{}, agentByOffer: map[string]*agent{}, sets: map[string]int{},
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
 		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
+		dedications:   map[string]*record.Dedication{},
 		kept:          map[string][]*keptPlace{},
 		cachedOn:      map[string][]*agent{},
 		siblingsByJob: map[string]*Siblings{},
 		portClaims:    map[string][]portClaim{},
 		bareVolumes:   map[string][]BareVolume{},
-		queue: queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{},
+		queue: queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}, inRole: map[string]int{},
 			sizeGroups: map[sizeGroupKey]*sizeGroup{}}}
 }
 
@@ -392,7 +404,7 @@ func (p *Placer) Vacate(t Task) {
 	}
 	a := p.uncount(t)
 	cl.timings.observeEnd(t.Record(), p.now)
-	a.allocation.released += cl.need.Memory
+	a.allocation.released = a.allocation.released.Plus(cl.TaskNeed())
 	if cl.Production && cl.isLimitedByQuota() {
 		a.vacatedBy = append(a.vacatedBy, cl)
 		a.vacatedAt = p.now
@@ -438,7 +450,10 @@ func (p *Placer) count(t Task, a *agent, n int) {
 	cl.spend(int64(n))
 	if cl.isReserved() {
 		a.storage.used = a.storage.used.Plus(need)
+		a.volumeDisk.Disk += int64(n) * cl.volumes.root
 	} else {
 		p.countForRules(t.Record(), cl, n)
 	}
+	a.changedAt = p.now
+	a.countInRole(cl, need)
 }

@@ -44,7 +44,8 @@ type queue struct {
 	order     []*lane // those with tasks, oldest first
 	seq       uint64  // of the task that was queued last
 	queued    int
-	instances int // queued tasks of services
+	instances int            // queued tasks of services
+	inRole    map[string]int // queued tasks of further roles
 	shares    map[shareKey]*share
 
 	coarse, hasManyLanes bool // in this pass; see sizeOf
@@ -149,6 +150,7 @@ func (p *Placer) Enqueue(t Task) {
 	l.tasks = append(l.tasks, t)
 	l.count(1)
 	p.queued++
+	p.countQueuedInRole(key.class, 1)
 	p.instances += boolDelta(false, key.class.isService)
 }
 
@@ -166,6 +168,7 @@ func (p *Placer) Dequeue(t Task) {
 	}
 	l.count(-1)
 	p.queued--
+	p.countQueuedInRole(key.class, -1)
 	p.instances += boolDelta(key.class.isService, false)
 	key.class.waiting--
 	key.class.queued--

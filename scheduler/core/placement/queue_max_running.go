@@ -44,9 +44,22 @@ func (s *Siblings) CappedReason() string {
 		s.maxRunning, s.live)
 }
 
-// HasDemand reports whether some queued task is not held back by max_running.
-func (p *Placer) HasDemand() bool {
-	return p.queued > 0 && slices.ContainsFunc(p.order, (*lane).hasDemand)
+// HasDemand reports whether offers in a role could help a queued task.
+func (p *Placer) HasDemand(role string) bool {
+	queued := p.inRole[role]
+	if role == "" {
+		queued = p.queued
+		for _, n := range p.inRole {
+			queued -= n
+		}
+	}
+	return queued > 0 && slices.ContainsFunc(p.order, func(l *lane) bool { return l.class.role == role && l.hasDemand() })
+}
+
+func (p *Placer) countQueuedInRole(cl *Class, n int) {
+	if cl.role != "" {
+		addCount(p.inRole, cl.role, n)
+	}
 }
 
 func (l *lane) hasDemand() bool { return l.n > 0 && !l.class.siblings.isCapped() }

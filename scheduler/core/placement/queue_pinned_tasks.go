@@ -236,7 +236,7 @@ func (p *Placer) PreemptPinned(t Task, mayEnd func(Task, []Task) bool) *Preempti
 	if a == nil {
 		return nil
 	}
-	a = a.forPreemption()
+	a = a.in(cl.role).forPreemption()
 	f := p.rejectsPinned(cl, a)
 	if f.isRivalry() {
 		a = cl.withoutRivals(a, cl.priority)

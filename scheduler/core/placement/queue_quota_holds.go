@@ -102,6 +102,7 @@ func (p *Placer) awaitsOnlyRuns(l *lane) bool {
 	p.prepareRules(cl)
 	return slices.ContainsFunc(p.sortedAgents(), func(a *agent) bool {
 		p.Visits++
+		a = a.in(cl.role)
 		f, _ := cl.wouldReject(a)
 		if f.isCapacity() || f == byPorts {
 			_, ok := p.roomAt(a, cl.footprint(), cl.roomOn(a, a.unused()), p.now)

@@ -17,10 +17,10 @@ func (a *agent) isBrokenFor(rec *record.Task) bool {
 func (p *Placer) FitsOnlyOnBroken(t, old Task) (fitsOnBroken bool) {
 	cl, rec := t.Class(), t.Record()
 	own := p.agents[old.Record().Agent]
-	if own == nil || own.isBrokenFor(rec) || cl.isBarredFrom(own) {
+	if own == nil || own.isBrokenFor(rec) || cl.isBarredFrom(own) || cl.setAsideRejects(own) != fits {
 		return false
 	}
-	if !own.unused().Plus(old.Class().need).covers(cl.need) {
+	if !own.in(cl.role).unused().Plus(old.Class().need).covers(cl.need) {
 		return false
 	}
 	p.prepareRules(cl)

@@ -118,6 +118,7 @@ func (cl *Class) endWait(now int64) {
 
 // patienceFor returns how long a class may wait for an agent, 0 if that has no room.
 func (cl *Class) patienceFor(a *agent) int64 {
+	a = a.in(cl.role)
 	f, _ := cl.wouldReject(a)
 	offersOnlyPart := f.isCapacity() && cl.usable(a, a.unused()).covers(cl.need)
 	switch {

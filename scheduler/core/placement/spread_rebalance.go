@@ -82,7 +82,7 @@ func (p *Placer) skewOf(cl *Class) *Unevenness {
 	for places := range u.siblingPlaces {
 		from := slices.MaxFunc(places, func(a, b place) int { return a.n - b.n })
 		for _, to := range places {
-			if from.n-to.n >= 2 && slices.ContainsFunc(to.agents, cl.meets) {
+			if from.n-to.n >= 2 && slices.ContainsFunc(to.agents, cl.suits) {
 				u.from, u.to = &from, &to
 				u.countInner()
 				return u
@@ -199,7 +199,7 @@ func (u *Unevenness) ShouldMove(t *record.Task) bool {
 
 // Capacity reports whether there may be capacity where one more instance should go, and whether it is on offer now.
 func (u *Unevenness) Capacity() (possible, offered bool) {
-	return u.agent != nil, u.agent != nil && len(u.agent.offers) > 0
+	return u.agent != nil, u.agent != nil && len(u.agent.in(u.class.role).offers) > 0
 }
 
 // Measure is how far the instances of a service are from their ideal places. The most important part

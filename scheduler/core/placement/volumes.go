@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A task with persistent volumes is queued like any other. But while its instance's reservation lacks something, its
@@ -27,6 +28,7 @@ type Reserver interface {
 type Demand struct {
 	Instance      uint32
 	Agent, Volume string  // "" if the agent has yet to be chosen
+	Role          string  // that the volumes are reserved for
 	Missing       Amounts // to reserve on that agent
 	// IsMet means that the task needs no operation on the reservation.
 	IsMet bool
@@ -109,15 +111,16 @@ func (p *Placer) ChooseMounts(cl *Class, agent string, sizes []int64) ([]Mount, 
 	return cl.mountsOn(p.agents[agent], sizes)
 }
 
-// Offered returns the part of a volume's reservation that is in an agent's offers, and whether there are any offers.
-func (p *Placer) Offered(agent, id string) (sum Reservation, hasOffers bool) {
-	a := p.agents[agent]
-	if a == nil || len(a.offers) == 0 {
+// Offered returns the part of a volume's reservation that is in its agent's offers, and whether there are any offers
+// in its role.
+func (p *Placer) Offered(v *record.Volume) (sum Reservation, hasOffers bool) {
+	a := p.agents[v.Agent]
+	if a == nil || len(a.offers) == 0 || a.role != v.Role {
 		return sum, false
 	}
 	for s := range a.storages {
 		for _, r := range s.Reserved {
-			if r.Label.ID == id {
+			if r.Label.ID == v.Id {
 				sum = Reservation{sum.Size + r.Size, cmp.Or(sum.Mount, r.Mount), sum.Spare.Plus(r.Spare)}
 			}
 		}
@@ -143,10 +146,10 @@ func (p *Placer) ImagesOf(agent string) Images {
 	return Images{}
 }
 
-// HasRoom reports whether an agent seems to have some amounts free.
-func (p *Placer) HasRoom(agent string, need Amounts) bool {
-	a := p.agents[agent]
-	return a != nil && a.available().covers(need)
+// HasRoom reports whether the agent of a volume seems to have some amounts free.
+func (p *Placer) HasRoom(v *record.Volume, need Amounts) bool {
+	a := p.agents[v.Agent]
+	return a != nil && a.in(v.Role).available().covers(need)
 }
 
 // reservationProblem returns why the volumes of a class cannot be reserved on an agent, as a predicate, or "".
@@ -190,6 +193,7 @@ func (cl *Class) boundTo(a *agent, d Demand) *Class {
 	}
 	bound := *cl
 	bound.binding, bound.need, bound.volumes, bound.repelled = &binding{d, cl}, d.Missing, new(volumeNeeds), false
+	bound.isChoosy = cl.isChoosy || d.Role != ""
 	bound.rules = slices.DeleteFunc(slices.Clone(cl.rules), func(r *rule) bool { return r.countsTasks })
 	if !d.IsMet {
 		bound.ports = 0 // its predecessor may still have them
@@ -217,6 +221,7 @@ func (p *Placer) reserve(t Task, cl *Class, a *agent) bool {
 
 // explainBound returns why a filter keeps a bound class off the agent of its volumes.
 func (cl *Class) explainBound(a *agent, f filter) string {
+	a = a.in(cl.role)
 	problem := cl.diagnose(f, a)
 	switch {
 	case problem != "":

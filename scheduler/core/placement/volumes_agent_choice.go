@@ -130,7 +130,7 @@ func (p *Placer) mayTakeSoon(cl *Class, a *agent) bool {
 	case p.now >= c.until, a.id == c.avoid, a.isSuspect, p.retired[a.host], a.barred == BarredGPUs, f == byRegion:
 		return false
 	}
-	a = new(*p.reclaimed(cl, a))
+	a = new(*p.reclaimed(cl, a.in(cl.role)))
 	a.barred, a.claim = BarredNot, nil
 	free := cl.usable(a, a.available().Max(a.unused()))
 	return cl.rulesReject(a) == fits && free.Plus(p.reclaimable(cl, a)).covers(cl.need)

@@ -96,7 +96,7 @@ func (p *Placer) AttributesOf(agent string, known map[string]string) map[string]
 
 // AppendReservablePorts appends the fixed ports of a class that a volume's instance holds already, or that are free.
 func (p *Placer) AppendReservablePorts(ports []uint32, cl *Class, v *record.Volume) []uint32 {
-	a := p.agentOrStandIn(v.Agent, v.Host)
+	a := p.agentOrStandIn(v.Agent, v.Host).in(v.Role)
 	for _, f := range cl.fixedPorts {
 		if slices.Contains(v.Ports, f.number) || !a.neverOffers(f.number) &&
 			cl.boundTo(nil, Demand{Instance: v.Instance}).ownerOf(a, f.number) == "" {
@@ -223,6 +223,8 @@ func (p *Placer) Misplaced(cl *Class) (at *record.Task, reason string) {
 			reason = "it breaks a rule: " + broken[0].describe(cl)
 		case a != nil && cl.violatesApart(a):
 			reason = cl.apartTexts()
+		case a != nil && a.registered && !cl.mayUse(a.dedications):
+			reason = "that agent " + cl.dedicationProblem(a)
 		case !u.ShouldMove(r.At):
 			continue
 		case u.short != 0:

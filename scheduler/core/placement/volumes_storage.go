@@ -37,6 +37,7 @@ type Reservation struct {
 // LabeledReservation is a reservation with its label.
 type LabeledReservation struct {
 	Label VolumeLabel
+	Role  string // "" for the scheduler's own
 	Reservation
 }
 
@@ -137,4 +138,4 @@ func (p *Placer) GrowthLimit(agent, id string) (size int64, canGrow, known bool)
 }
 
 // unused returns the resources of an agent that Perigee's tasks and volumes do not use.
-func (a *agent) unused() Amounts { return a.total.Above(a.used.Plus(a.storage.idle())) }
+func (a *agent) unused() Amounts { return a.total.Plus(a.apart).Above(a.used.Plus(a.storage.idle())) }

@@ -46,7 +46,7 @@ func (t *Trial) PlaceReservation(instance uint32) (wait string, ok bool) {
 	for _, until := range []int64{c.timeout, -choiceOfferWait} { // the time of a trial is 0
 		c.until, c.madeAt = until, until
 		p.prepareRules(cl)
-		if a := p.find(cl, nil); a != nil && p.exceededQuota(cl.need) == nil {
+		if a := p.find(cl, nil); a != nil && p.exceededQuota(cl) == nil {
 			t.CountReservation(&record.Volume{Job: cl.Job, Instance: instance, Agent: a.id, Host: a.host})
 			t.takeMounts(a, cl.volumes.mounts)
 			t.chargeQuotas(cl.need, 1)
@@ -91,7 +91,7 @@ func (t *Trial) GrowReservation(spec *api.Spec, volumes []*record.Volume, old *r
 		}
 	}
 	stop := t.stopOf(cmp.Or(old, &record.Task{Job: v.Job, Instance: v.Instance, Agent: v.Agent, Host: v.Host}), oldSpec)
-	stop.Demand = Demand{Instance: v.Instance, Agent: v.Agent, Volume: v.Name, Missing: need, IsMet: true}
+	stop.Demand = Demand{Instance: v.Instance, Agent: v.Agent, Volume: v.Name, Role: v.Role, Missing: need, IsMet: true}
 	if obstacle := t.placer.StopObstacle(stop); obstacle != "" {
 		return obstacle
 	}

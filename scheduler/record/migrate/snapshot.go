@@ -21,6 +21,8 @@ type snapshot struct {
 	suspect *record.Quarantine
 
 	jobs         map[string]*job // also the keys that only other records name
+	agents       []*record.Agent
+	dedications  map[string]bool // by selector
 	groups       []*record.Group
 	repositories []*record.Repository
 	replies      map[string]*record.IdempotentReply // with their chunks, by journal key
@@ -53,7 +55,7 @@ type deploy struct {
 func newSnapshot(cluster *record.Cluster, records iter.Seq2[string, record.Message], now int64) *snapshot {
 	s := &snapshot{now: now, cluster: cluster, jobs: map[string]*job{}, replies: map[string]*record.IdempotentReply{},
 		children: map[string][]*record.Run{}, parameters: map[string]*record.SharedParameters{},
-		ofRunGroups: map[string]bool{}}
+		ofRunGroups: map[string]bool{}, dedications: map[string]bool{}}
 	for key, m := range records {
 		s.add(key, m)
 	}
@@ -76,6 +78,10 @@ func (s *snapshot) add(key string, m record.Message) {
 		if key == record.KeySuspect {
 			s.suspect = m
 		}
+	case *record.Agent:
+		s.agents = append(s.agents, m)
+	case *record.Dedication:
+		s.dedications[m.Selector] = true
 	case *record.Group:
 		s.groups = append(s.groups, m)
 	case *record.Repository:
