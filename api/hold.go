@@ -13,7 +13,7 @@ type AgentHold struct {
 	Deadline *time.Time `json:"deadline,omitempty"` // when the remaining tasks are stopped
 	// When the last task left a drained machine; from then on it may be switched off.
 	DrainedAt *time.Time `json:"drained_at,omitempty"`
-	// Area that the hold was requested for, such as rack=r1: it includes machines that join later.
+	// Area that the hold was requested for, such as rack=r1. A freeze or drain includes machines that join later.
 	Area string `json:"area,omitempty"`
 	// True while the machine waits for its turn to be drained; see `batch` of the request.
 	Waits   bool          `json:"waits,omitempty"`
@@ -50,7 +50,7 @@ type AgentsRequest struct {
 	// agents.
 	Where  []string `json:"where,omitempty"`
 	Reason string   `json:"reason,omitempty"` // why, for people
-	For    Duration `json:"for,omitempty"`    // reactivates the agents automatically after this time
+	For    Duration `json:"for,omitempty"`    // ends this hold automatically after this time
 	// How long tasks may stay on a drained agent before they are stopped; unlimited by default.
 	Deadline Duration `json:"deadline,omitempty"`
 	// How many agents are drained at a time; by default all. The next one begins when another is
@@ -65,7 +65,7 @@ type AgentsChanged struct {
 	Hosts   []string           `json:"hosts"`             // host names of the agents
 	Volumes []PersistentVolume `json:"volumes,omitempty"` // the first 100 persistent volumes there, which cannot move
 	Changed bool               `json:"changed"`           // true when the request changed anything
-	// Machines that the request has left out. For a drain, also jobs that may not start elsewhere, since an image or
-	// artifact is gone.
+	// Machines that the request has left out, or that other holds keep in another state. For a drain, also jobs that
+	// may not start elsewhere, since an image or artifact is gone.
 	Warnings []string `json:"warnings,omitempty"`
 }

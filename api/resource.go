@@ -334,8 +334,10 @@ type Agent struct {
 	Reservations []Reservation `json:"reservations,omitempty"`
 	// Capacity that is kept for tasks that have yet to start; only in the response for one agent.
 	HeldFor []Holder `json:"held_for,omitempty"`
-	// Hold on the agent; absent unless the agent is frozen or drained.
+	// State that follows from all holds on the agent; absent unless the agent is frozen or drained.
 	Hold *AgentHold `json:"hold,omitempty"`
+	// Requests that hold the agent, oldest first, each with its own expiry and deadline.
+	Holds []AgentHold `json:"holds,omitempty"`
 	// Dedications that apply to the agent. Each of them must admit a job.
 	Dedications []Dedication `json:"dedications,omitempty"`
 	// Tasks that were there before the agent was dedicated, as far as the caller may see them.

@@ -156,6 +156,11 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 			cmp.Or(string(g.ArtifactMethod), "not known until a task with copy: false has started here"), g.NoOverlay))
 	}
 	facts.addField("state", describeHold(o, g))
+	if len(g.Holds) > 1 {
+		for _, h := range g.Holds {
+			facts.addField("hold", describeRequest(o, h))
+		}
+	}
 	for _, h := range g.HeldFor {
 		facts.addField("claimed", cmp.Or(h.Job, "another job")+" has "+h.Holds)
 	}

@@ -71,24 +71,24 @@ func TestHolds_Lists(t *testing.T) {
 	require.Equal(t, "11 agents are frozen.\nThe same applies to agents that join rack=r1 later.\n", out)
 }
 
-func TestDrainRack_NamesMachinesThatWereAlreadyOutOfService(t *testing.T) {
+func TestAgentShow_ListsSeveralHolds(t *testing.T) {
 	t.Parallel()
-	agents := drainingAgents(0, 0, 0, 0, 0)
-	agents[0].Hold = &api.AgentHold{State: api.AgentFrozen, By: "bob", Reason: "bad disk"}
-	agents[1].Hold.Area = "rack=r1"
-	agents[2].Attributes["rack"] = "r2"
-	agents[3].Hold = nil
-	r := newFakeAPI(t, map[string]any{
-		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "POST /v1/agents/drain": api.AgentsChanged{Changed: true},
-		"POST /v1/agents/freeze": api.AgentsChanged{Changed: true},
-	})
-	const warning = "activating rack=r1 will also activate machines that were already out of service: "
-	code, _, errs := r.run("agent", "drain", "rack=r1", "--detach")
-	require.Zero(t, code, errs)
-	require.Contains(t, errs, warning+"10.0.0.4 (draining by ann: new switch). ")
-	code, _, errs = r.run("agent", "freeze", "rack=r1")
-	require.Zero(t, code, errs)
-	require.Contains(t, errs, warning+"10.0.0.0 (frozen by bob: bad disk), 10.0.0.4 ")
+	freeze := api.AgentHold{State: api.AgentFrozen, By: "bob", Reason: "bad disk"}
+	drain := api.AgentHold{State: api.AgentDraining, By: "ann", Area: "rack=r1", Waits: true}
+	show := func(holds ...api.AgentHold) string {
+		agent := api.Agent{ID: "S1", Host: "h1", Hold: &holds[0], Holds: holds}
+		r := newFakeAPI(t, map[string]any{
+			"GET /v1/agents":    api.Page[api.Agent]{Items: []api.Agent{agent}},
+			"GET /v1/agents/S1": agent,
+			"GET /v1/tasks":     api.Page[api.Task]{},
+		})
+		code, out, errs := r.run("agent", "show", "h1")
+		require.Zero(t, code, errs)
+		return out
+	}
+	require.Regexp(t, `hold:? +frozen by bob: bad disk\n *hold:? +draining with rack=r1 by ann, in its turn\n`,
+		show(freeze, drain))
+	require.NotContains(t, show(freeze), "hold")
 }
 
 func TestAgents_Choose(t *testing.T) {

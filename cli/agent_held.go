@@ -38,6 +38,18 @@ func describeHold(o *output, g *api.Agent) string {
 	return strings.Join(parts, ", ")
 }
 
+// describeRequest describes one of several holds on a machine.
+func describeRequest(o *output, h api.AgentHold) string {
+	text := string(h.State) + prefixed(" with ", h.Area) + " by " + h.By
+	if h.Waits {
+		text += ", in its turn"
+	}
+	if h.Until != nil {
+		text += ", until " + o.clock(*h.Until)
+	}
+	return text + prefixed(": ", h.Reason)
+}
+
 // holdNote returns a note about a held machine for use in a list, or "".
 func holdNote(o *output, g *api.Agent) string {
 	if g.Hold == nil {

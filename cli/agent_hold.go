@@ -97,7 +97,7 @@ func freezeCommand(a *app) *cobra.Command {
 	}
 	f.add(c, "freeze")
 	c.Flags().StringVar(&f.reason, "reason", "", "reason, shown to others")
-	addForFlag(c, &f.duration, "activate the agents after this time")
+	addForFlag(c, &f.duration, "end the freeze after this time")
 	return c
 }
 
@@ -159,7 +159,7 @@ func drainingCommand(a *app, c *cobra.Command, state string, hold agentsRequest)
 	f.add(c, c.Name())
 	c.Flags().StringVar(&f.reason, "reason", "", "reason, shown to others")
 	if c.Name() == "drain" {
-		addForFlag(c, &f.duration, "activate the agents after this time")
+		addForFlag(c, &f.duration, "end the drain after this time")
 	}
 	durationVar(c, &f.deadline, "deadline", 0, "stop the remaining tasks after this time, such as 1h")
 	addUncheckedFlag(c, &f.unchecked)
@@ -176,6 +176,8 @@ func activateCommand(a *app) *cobra.Command {
 	var f holdFlags
 	c := &cobra.Command{
 		Use: "activate [HOST...]", Short: "Place new tasks on agents again",
+		Long: `Ends the drains of an agent. If it is also frozen or decommissioned, it stays so until you
+activate it again. For an area, such as a rack, ends only the holds that were requested for it.`,
 		Example:           "  perigee agent activate 10.0.0.7\n  perigee agent activate rack=r1",
 		ValidArgsFunction: completeAgents(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -231,18 +233,16 @@ func holdAgents(
 		return nil, err
 	}
 	areas := slices.DeleteFunc(slices.Clone(r.Agents), func(name string) bool { return !strings.Contains(name, "=") })
-	var warnings []string
 	if cmd.Name() != "activate" {
 		if err := confirmMajority(a, cmd, c, f, r); err != nil {
 			return nil, err
 		}
-		warnings = takeoverWarnings(cmd.Context(), c, areas, cmd.Name() == "drain")
 	}
 	changed, err := hold(c, cmd.Context(), r, client.WriteOptions{})
 	if err != nil {
 		return nil, err
 	}
-	defer a.warn(append(warnings, changed.Warnings...)...)
+	defer a.warn(changed.Warnings...)
 	if cmd.Name() == "drain" || cmd.Name() == "decommission" {
 		defer a.warn(volumeWarnings(changed.Volumes)...)
 	}
@@ -268,34 +268,4 @@ func holdAgents(
 			a.printf("The same applies to agents that join %s later.\n", strings.Join(areas, " or "))
 		}
 	})
-}
-
-// takeoverWarnings names the machines in areas that are out of service for another reason, which a request overwrites.
-// So it must be read first. A drain keeps freezes and decommissions.
-func takeoverWarnings(ctx context.Context, c *client.Client, areas []string, isDrain bool) []string {
-	if len(areas) == 0 {
-		return nil
-	}
-	filter := agentFilter{names: areas, held: true}
-	agents, err := c.Agents(ctx)
-	if err == nil {
-		agents, err = filter.apply(agents)
-	}
-	if err != nil {
-		return nil // the request itself reports an outage, or an invalid selection
-	}
-	var machines []string
-	for _, g := range agents {
-		h := g.Hold
-		isKept := isDrain && h.State != api.AgentDraining
-		if !isKept && !slices.Contains(areas, h.Area) && !g.Gone {
-			machines = append(machines, fmt.Sprintf("%s (%s by %s%s)", g.Host, h.State, h.By, prefixed(": ", h.Reason)))
-		}
-	}
-	if len(machines) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("activating %s will also activate machines that were already out of service: %s. "+
-		"Take them out of service again after that",
-		strings.Join(areas, " or "), strings.Join(slices.Compact(machines), ", "))}
 }

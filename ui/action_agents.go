@@ -36,13 +36,13 @@ type holdOp struct {
 
 func holdOps() []holdOp {
 	const volumesStay = "An instance with persistent volumes cannot move."
-	duration := durationField("for", "For", "Activates the agents after this time. "+
-		"Without one, a repeated request keeps the end that it had.")
+	duration := durationField("for", "For", "Ends this hold after that time.")
 	deadline := durationField("deadline", "Deadline", "Stops the remaining tasks after this time.")
 	return []holdOp{
 		{name: "freeze", label: "Freeze", verb: "Froze", send: (*client.Client).FreezeAgents,
-			fields:  []field{reasonField(), duration},
-			explain: "A frozen agent gets no new tasks. Running tasks stay, so this ends a drain or a decommission."},
+			fields: []field{reasonField(), duration},
+			explain: "A frozen agent gets no new tasks. Running tasks stay. " +
+				"Freezing an agent by name stops its drain, unless that would outlast the freeze."},
 		{name: "drain", label: "Drain", verb: "Started to drain", drains: true, send: (*client.Client).DrainAgents,
 			fields: []field{reasonField(), duration, deadline},
 			explain: "A drained agent gets no new tasks, and its tasks are moved. " +
@@ -53,7 +53,8 @@ func holdOps() []holdOp {
 			explain: "Drains an agent permanently: it gets no new tasks until another has taken its place. " +
 				volumesStay},
 		{name: "activate", label: "Activate", verb: "Activated", send: (*client.Client).ActivateAgents,
-			explain: "Ends a freeze, a drain or a decommission. The agent gets new tasks again."},
+			explain: "Ends the drains of an agent or, if it has none, its freezes and decommissions. " +
+				"For an area, ends only the holds that were requested for it."},
 	}
 }
 
@@ -65,7 +66,7 @@ func (h holdOp) onOne() *action {
 		if err != nil {
 			return subject{}, err
 		}
-		s := subject{Name: agent.Host, Facts: []fact{{"State", describeHold(agent.Hold)}},
+		s := subject{Name: agent.Host, Facts: []fact{{"State", describeHolds(agent)}},
 			settings: url.Values{"reason": {""}}}
 		if agent.Hold != nil {
 			s.settings.Set("reason", agent.Hold.Reason)
@@ -100,7 +101,7 @@ func (v *visit) agentsBasis(names []string) (subject, error) {
 	hostsByState := map[string][]string{}
 	for i := range all {
 		if a := &all[i]; slices.ContainsFunc(names, func(name string) bool { return namesAgent(name, a) }) {
-			state := describeHold(a.Hold)
+			state := describeHolds(a)
 			hostsByState[state] = append(hostsByState[state], a.Host)
 		}
 	}
@@ -120,6 +121,18 @@ func namesAgent(name string, a *api.Agent) bool {
 	}
 	actual, ok := attributeOf(a, attribute)
 	return ok && actual == value
+}
+
+// describeHolds returns all that was requested for a machine, so that a form notices a hold that a stronger one hides.
+func describeHolds(a *api.Agent) string {
+	if len(a.Holds) <= 1 {
+		return describeHold(a.Hold)
+	}
+	var all []string
+	for i := range a.Holds {
+		all = append(all, describeHold(&a.Holds[i]))
+	}
+	return strings.Join(all, "; ")
 }
 
 // describeHold returns what was requested for a machine, without its progress.

@@ -44,6 +44,13 @@ type areaPage struct {
 // Route returns the route for actions on the area.
 func (p *areaPage) Route() string { return areaRoute }
 
+// IsHeld reports whether a hold was requested for the area. Its activation ends no others.
+func (p *areaPage) IsHeld() bool {
+	isForArea := func(h api.AgentHold) bool { return h.Area == p.Area }
+	hasAreaHold := func(a api.Agent) bool { return slices.ContainsFunc(a.Holds, isForArea) }
+	return p.Hold != nil || slices.ContainsFunc(p.Agents, hasAreaHold)
+}
+
 // leavingTask is a task that has yet to leave a machine.
 type leavingTask struct {
 	api.LeavingTask

@@ -84,3 +84,17 @@ func TestPages_SayThatADeployWaitsForAPerson(t *testing.T) {
 		require.NotRegexp(t, "All is well|in progress", text, path)
 	}
 }
+
+func TestAgentPage_ListsSeveralHolds(t *testing.T) {
+	t.Parallel()
+	freeze := api.AgentHold{State: api.AgentFrozen, By: "bob", At: time.Now(), Reason: "bad disk"}
+	drain := api.AgentHold{State: api.AgentDraining, By: "ann", At: time.Now(), Area: "rack=r1", Until: new(time.Now())}
+	render := func(holds ...api.AgentHold) string {
+		return renderOver(t, "/ui/agents/h1", map[string]any{
+			"/v1/agents/h1": api.Agent{ID: "S1", Host: "h1", Hold: &holds[len(holds)-1], Holds: holds},
+			"/v1/tasks":     api.Page[api.Task]{},
+		})
+	}
+	require.Regexp(t, `(?s)<h2>Holds.*frozen.*bob.*bad disk.*drained.*rack=r1.*ann`, render(freeze, drain))
+	require.NotContains(t, render(freeze), "<h2>Holds")
+}

@@ -177,6 +177,7 @@ func agentForms() map[string]formCase {
 				prepare: func(s *scene) string {
 					s.Cleanup(func() {
 						s.ok(s.ActivateAgents(s.Ctx, api.AgentsRequest{Agents: []string{"rack=r1", host}}, anyhow))
+						s.ok(s.ActivateAgents(s.Ctx, agents, anyhow)) // the first may have ended only a drain
 					})
 					if name == "activate" {
 						s.ok(s.FreezeAgents(s.Ctx, agents, anyhow))

@@ -69,6 +69,7 @@ func (c *Core) apply(e Input) {
 	case Offers:
 		c.placer.AddOffers(e.Offers)
 		c.master.handleOffers(e.Offers)
+		c.holds.handleOffers(e.Offers)
 		c.volumes.isDue = true
 	case ClockBehind:
 		wasSetBack := e.By > c.behind

@@ -56,39 +56,6 @@ func (c *Core) shiftExpiries(offset func(createdAt int64) int64) {
 	c.holds.shiftExpiries(offset)
 }
 
-// shiftExpiries shifts the times of holds. Planned maintenance follows the wall clock, but tasks still get time to
-// move.
-func (h *holds) shiftExpiries(offset func(createdAt int64) int64) {
-	shift := func(rec *record.Hold, edit func() *record.Hold) {
-		d := offset(rec.At)
-		if d == 0 || rec.Until == 0 && rec.Deadline == 0 {
-			return
-		}
-		rec = edit()
-		rec.At += d
-		if rec.Planned {
-			rec.Deadline = max(rec.Deadline, h.now+minDrainTime)
-			return
-		}
-		for _, at := range []*int64{&rec.Until, &rec.Deadline} {
-			if *at != 0 {
-				*at += d
-			}
-		}
-	}
-	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
-		m := h.byHost[host]
-		shift(m.rec, func() *record.Hold { return h.edit(m) })
-		if m.rec.Suspended != nil {
-			shift(m.rec.Suspended, func() *record.Hold { return h.edit(m).Suspended })
-		}
-	}
-	for _, area := range slices.Sorted(maps.Keys(h.areas)) {
-		a := h.areas[area]
-		shift(a.rec.Hold, func() *record.Hold { return h.editArea(a).Hold })
-	}
-}
-
 // clampTask sets a task's future timestamps, left by a leader whose clock was ahead, to now. Otherwise a KILL or the
 // end of a backoff would be late. Decided cron instants stay decided.
 func (c *Core) clampTask(t *task) {

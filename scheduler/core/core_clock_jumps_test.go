@@ -49,10 +49,10 @@ func TestClock_ADecommissionedMachineIsNotForgotten(t *testing.T) {
 	w.do("agents a2 cpus=4 mem=4096")
 	w.jumpAhead(2 * decommissionedTTL * time.Millisecond)
 	w.do("agents a2 cpus=4 mem=4096")
-	require.Contains(t, w.records, record.HoldKey("host-a1"))
+	require.Contains(t, w.records, record.HeldMachineKey("host-a1"))
 	w.wait(clockGracePeriod)
 	w.do("agents a2 cpus=4 mem=4096")
-	require.NotContains(t, w.records, record.HoldKey("host-a1"))
+	require.NotContains(t, w.records, record.HeldMachineKey("host-a1"))
 }
 
 // Planned maintenance ends when the wall clock says so, though it was set back meanwhile.
@@ -60,14 +60,14 @@ func TestClock_MaintenanceFollowsTheWallClock(t *testing.T) {
 	t.Parallel()
 	w := newLeaderWorld(t)
 	w.do("agents a1 cpus=4 mem=4096 from=10m until=1h")
-	key := record.HoldKey("host-a1")
-	begun := w.records[key].(*record.Hold)
-	require.True(t, begun.Planned)
+	key := record.HoldRequestKey("host-a1", "", 1)
+	begun := w.records[key].(*record.HoldRequest)
+	require.Equal(t, record.HoldKind_HOLD_KIND_MAINTENANCE, begun.Kind)
 	w.wait(50 * 60_000)
 	w.setBack(30 * time.Minute)
 	w.wait(39 * 60_000)
 	w.do("agents a1 cpus=4 mem=4096 from=-79m until=-29m") // the same window, which the steps' time has left
-	require.Equal(t, begun.At, w.records[key].(*record.Hold).At, "it is the same hold")
+	require.Equal(t, begun.At, w.records[key].(*record.HoldRequest).At, "it is the same hold")
 	w.wait(2 * 60_000)
 	require.NotContains(t, w.records, key)
 }

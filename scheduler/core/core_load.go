@@ -136,10 +136,8 @@ func (l *loader) add(key string, m Record) {
 		c.retention.histories.load(m)
 	case *record.Webhook, *record.WebhookCursor, *record.WebhookTail, *record.DeadLetter:
 		c.webhooks.load(m)
-	case *record.Hold:
-		c.holds.byHost[m.Host] = &hostHold{entry: entryOf(m)}
-	case *record.AreaHold:
-		c.holds.areas[m.Area] = &areaHold{entryOf(m)}
+	case *record.HoldRequest, *record.HeldMachine:
+		c.holds.load(m)
 	case *record.Dedication:
 		c.placer.SetDedication(m.Selector, m)
 	case *record.Stop:
@@ -460,7 +458,7 @@ func newCore(cfg Config) *Core {
 	}
 	c.balancers = balancers{state: s, tasks: &c.tasks, rollouts: &c.rollouts}
 	c.holds = holds{state: s, offers: &c.offers, tasks: &c.tasks, services: &c.services, census: &c.census,
-		byHost: map[string]*hostHold{}, areas: map[string]*areaHold{}}
+		holdIndex: newHoldIndex()}
 	c.dedications = dedications{state: s}
 	c.quotas = quotas{state: s, records: map[string]*record.Quota{}}
 	c.volumes = volumes{state: s, offers: &c.offers, tasks: &c.tasks, quotas: &c.quotas}

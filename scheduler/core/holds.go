@@ -2,195 +2,172 @@ package core
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// decommissionedTTL is how long the hold of a decommissioned machine outlasts the machine, in ms. Until then its agent
-// could return with the same ID.
-const decommissionedTTL = 7 * 24 * 3600_000
+// A machine has a set of holds, from which package hold derives its state. Each input first adds and ends holds
+// (holds_records.go), and then calls settle, which acts on the difference between the old state and the new one.
 
-// hold keeps new tasks off machines. A drain also moves the running ones away.
-func (h *holds) hold(op HoldAgents, actor string) (Result, *Error) {
-	for _, host := range op.Hosts {
-		if h.placer.AgentOn(host) == "" {
-			return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("Mesos has no agent on %s", host)}
-		}
-	}
-	template := &record.Hold{Drain: op.Drain || op.Decommission, Decommission: op.Decommission, Reason: op.Reason,
-		By: actor, At: h.now,
-		Until: op.Until, Patience: op.DrainTimeout, Unchecked: op.Unchecked}
-	if op.Batch > 0 {
-		template.List, template.Batch, template.Waits = h.nextID(), uint32(op.Batch), true
-		if op.Until != 0 {
-			template.Lasts, template.Until = op.Until-h.now, 0 // per machine, counted from the start of its batch
-		}
-	}
-	hosts, areas := op.Hosts, op.Areas
-	if op.Decommission { // only the current machines: their successors may be used
-		for _, area := range areas {
-			hosts = append(slices.Clip(hosts), h.hostsIn(area)...)
-		}
-		areas = nil
-	}
-	n, keepHolds := len(hosts), h.keepsHolds(op)
-	h.holdHosts(template, hosts, keepHolds)
-	for _, area := range areas {
-		n += h.holdArea(area, template, keepHolds)
-	}
-	return Result{Changed: true, Count: n}, nil
+// holdIndex has the records of holds, and indexes that keep a request from visiting machines that it does not select.
+type holdIndex struct {
+	byHost   map[string]*hostHold
+	requests map[string]*holdRequest   // by key
+	areas    map[string][]*holdRequest // by area, oldest first
+	batches  map[string]*drainBatch    // by ID
+
+	unsettled map[string]*hostHold // machines whose holds have changed since their states were applied, by host
+	draining  map[string]*hostHold // those in the phase Draining, by host
+	expiryDue int64                // no hold expires before then, in step time; 0 if none does
+	endedAt   int64                // when the last hold or drain of a machine ended, Unix ms
 }
 
-// holdHosts applies a copy of template to each host, which must have an agent. See keepsHolds for keepHolds.
-func (h *holds) holdHosts(template *record.Hold, hosts []string, keepHolds bool) {
-	if len(hosts) == 0 {
-		return
-	}
-	isUsersDrain := template.Drain && !template.Decommission && !template.Planned
-	var fresh []string // machines that were not in this state yet
-	for _, host := range hosts {
-		own := template
-		if isUsersDrain {
-			own = drainOver(template, h.userHoldOf(host), keepHolds)
-		}
-		if isFresh := h.holdHost(own, host); isFresh {
-			fresh = append(fresh, host)
-		}
-	}
-	switch {
-	case template.Waits:
-		h.advanceBatches()
-	case len(fresh) > 0:
-		h.start(fresh)
+func newHoldIndex() holdIndex {
+	return holdIndex{
+		byHost:    map[string]*hostHold{},
+		requests:  map[string]*holdRequest{},
+		areas:     map[string][]*holdRequest{},
+		batches:   map[string]*drainBatch{},
+		unsettled: map[string]*hostHold{},
+		draining:  map[string]*hostHold{},
 	}
 }
 
-// holdHost applies a copy of template to a host, and reports whether the hold has yet to start. A machine that is
-// already being drained does not wait for its batch again.
-func (h *holds) holdHost(template *record.Hold, host string) (isFresh bool) {
-	m := h.byHost[host]
-	if m == nil {
-		m = &hostHold{entry: entryOf(&record.Hold{Host: host})}
-		h.byHost[host] = m
+// hostHold is a machine that a request selects.
+type hostHold struct {
+	entry[*record.HeldMachine]
+	state     hold.State // as last applied
+	endReason string     // for the event, if the last change of its holds makes it active
+	remaining []*task    // tasks to drain, some of which may have ended
+}
+
+// settle applies the changes of holds, and continues the batches.
+func (h *holds) settle() {
+	h.settleMachines()
+	h.advanceBatches()
+}
+
+func (h *holds) settleMachines() {
+	hasReopened := false
+	for _, host := range sortedKeys(h.unsettled) {
+		m := h.unsettled[host]
+		delete(h.unsettled, host)
+		before := m.state
+		h.transition(m)
+		hasEnded := before.Phase != hold.Active && m.state.Phase == hold.Active
+		isUnbarred := before.Bar != nil && m.state.Bar == nil
+		hasReopened = hasReopened || hasEnded || isUnbarred
 	}
-	before := h.edit(m)
-	requested := proto.CloneOf(template)
-	requested.Host, requested.Agent = host, h.placer.AgentOn(host)
-	if requested.List == "" && occupiesBatch(before) { // the next machine must not take its place yet
-		requested.List, requested.Batch = before.List, before.Batch
-		h.exemptHost(before.Area, host) // it has had its turn
+	if hasReopened {
+		h.services.rebalanceAll()
 	}
-	if before.Planned && !requested.Drain {
-		suspendFreeze(before, requested)
-		return false
-	}
-	m.rec = requested
-	if requested.Drain && followsWindow(before) {
-		m.rec.Deadline = before.Deadline
-	}
-	repeated := isRepeatedHold(template, before)
-	if template.Waits && before.Drain && !before.Waits {
-		m.rec.Waits, m.rec.DrainedAt, m.rec.Deadline = false, before.DrainedAt, before.Deadline
-		if !repeated && template.Patience == 0 && before.Patience != 0 { // the deadline remains a user's
-			m.rec.Patience = max(before.Deadline-h.now, 1)
-		}
-		h.setDeadlines(m, template)
-	}
-	if repeated {
-		inheritHold(m.rec, before)
-	}
-	isFresh = !repeated || before.Waits
-	if !isFresh {
-		m.rec.DrainedAt = before.DrainedAt
-		h.setDeadlines(m, template)
-	}
+}
+
+// transition brings a machine into the state that its holds now give it.
+func (h *holds) transition(m *hostHold) {
+	before, after := m.state, h.effective(m)
+	beginsDrain := after.MovesTasks() && (!before.MovesTasks() || after.Kind() > before.Kind())
+	endsDrain := before.MovesTasks() && !after.MovesTasks()
+	h.resetProgress(m, after, beginsDrain)
 	h.apply(m)
-	if before.Drain && !requested.Drain {
+	switch host := m.rec.Host; {
+	case beginsDrain:
+		h.announce(m, "agent.draining")
+		h.markDraining(m)
+		h.drain(m)
+	case after.Phase == hold.Frozen && before.Phase != hold.Frozen:
+		h.announce(m, "agent.frozen")
+	case after.Phase == hold.Active && before.Phase != hold.Active:
+		h.endedAt = h.now
+		h.emit(&record.Event{Type: "agent.activated", Agent: before.Agent, Host: host, Message: m.endReason})
+	case after.Bar != nil && before.Bar == nil: // it is frozen while it waits for its turn
+		h.offers.dismiss(h.placer.DismissOn(host))
+	}
+	if endsDrain {
 		h.abandonDrain(m)
 	}
-	return isFresh
-}
-
-// isRepeatedHold reports whether a request is for the state that a user has already put the machine in.
-func isRepeatedHold(template, before *record.Hold) bool {
-	return before.By != "" && !before.Planned && !template.Planned && template.Drain == before.Drain &&
-		template.Decommission == before.Decommission
-}
-
-// inheritHold copies the fields that a repeated request leaves unset from the previous hold.
-func inheritHold(rec, before *record.Hold) {
-	rec.Reason, rec.Area = cmp.Or(rec.Reason, before.Reason), cmp.Or(rec.Area, before.Area)
-	rec.Unchecked = rec.Unchecked || before.Unchecked
-	if rec.Until == 0 && rec.Lasts == 0 {
-		rec.Until, rec.Lasts = before.Until, before.Lasts
-	}
-	if rec.Patience == 0 {
-		rec.Patience, rec.Deadline = before.Patience, before.Deadline
+	if len(m.rec.Turns) == 0 {
+		delete(h.byHost, m.rec.Host)
+		m.gone = true
 	}
 }
 
-// setDeadlines sets a hold's expiry and drain deadline from the durations in template, if it has any.
-func (h *holds) setDeadlines(m *hostHold, template *record.Hold) {
-	if template.Patience != 0 {
-		m.rec.Deadline = h.now + template.Patience
+// resetProgress clears the parts of a machine's record that do not belong to its next state.
+func (h *holds) resetProgress(m *hostHold, next hold.State, beginsDrain bool) {
+	rec := h.edit(m)
+	if beginsDrain || !next.MovesTasks() {
+		rec.DrainedAt = 0
 	}
-	if template.Lasts != 0 {
-		m.rec.Until = h.now + template.Lasts
+	if next.Phase != m.state.Phase {
+		rec.Awaits = ""
+	}
+	if !next.IsHeldByUser() {
+		rec.KeptBatch = ""
+	}
+	if !endsWhenGone(next) {
+		rec.GoneAt = 0
 	}
 }
 
-// start puts the holds of hosts into effect, emits their events and starts draining.
-func (h *holds) start(hosts []string) {
-	hosted := h.tasksByHost(hosts)
-	for _, host := range hosts {
-		m := h.byHost[host]
-		rec := h.edit(m)
-		h.setDeadlines(m, rec)
-		h.apply(m)
-		h.offers.dismiss(h.placer.DismissOn(host))
-		event := "agent.frozen"
-		if rec.Drain {
-			event = "agent.draining"
+// announce emits the event of a state that keeps new tasks off, and ends the executors that wait for such tasks.
+func (h *holds) announce(m *hostHold, event string) {
+	h.offers.dismiss(h.placer.DismissOn(m.rec.Host))
+	h.emitHold(m, event)
+}
+
+func (h *holds) emitHold(m *hostHold, event string) {
+	lead := m.state.Lead
+	h.emit(&record.Event{Type: event, Agent: m.state.Agent, Host: m.rec.Host, Actor: lead.By, Message: lead.Reason})
+}
+
+// effective returns the state that follows from a machine's records, which may not have been applied yet. m may be nil.
+func (h *holds) effective(m *hostHold) hold.State {
+	if m == nil {
+		return hold.State{}
+	}
+	return hold.Effective(m.rec, func(key string) *record.HoldRequest {
+		if r := h.requests[key]; r != nil {
+			return r.rec
 		}
-		h.emit(&record.Event{Type: event, Agent: rec.Agent, Host: host, Actor: rec.By, Message: rec.Reason})
-		h.markDraining(m, hosted[host])
-		h.drain(m)
+		return nil
+	})
+}
+
+// reindex derives a machine's state from its records, and updates the indexes.
+func (h *holds) reindex(m *hostHold) {
+	before := m.state
+	m.state = h.effective(m)
+	h.indexBatches(m, before)
+	if m.state.Phase == hold.Draining {
+		h.draining[m.rec.Host] = m
+	} else {
+		delete(h.draining, m.rec.Host)
 	}
 }
 
-// edit returns the record of a held machine for modification.
-func (h *holds) edit(m *hostHold) *record.Hold {
-	return change(&h.ledger, &m.entry, proto.CloneOf, func(m *record.Hold) string { return record.HoldKey(m.Host) })
-}
-
-// apply applies a hold to placement, and sets its timers.
+// apply applies a machine's state to placement, and sets its timers.
 func (h *holds) apply(m *hostHold) {
-	rec := m.rec
-	h.placer.Hold(rec.Host, BarReason(rec))
-	h.placer.SetLastResort(rec.Host, rec.Waits)
-	h.placer.SetRetired(rec.Host, rec.Decommission)
-	h.services.setUncheckedDrain(rec.Host, rec.Unchecked)
-	if !rec.Drain || rec.Waits {
-		h.placer.SetDrainStage(rec.Host, placement.NotDraining)
-	} else if rec.DrainedAt != 0 {
-		h.placer.SetDrainStage(rec.Host, placement.Evacuated)
-	} else if !h.placer.IsDraining(rec.Host) {
-		h.placer.SetDrainStage(rec.Host, placement.Draining)
+	h.reindex(m)
+	host, s := m.rec.Host, m.state
+	h.placer.Hold(host, s.BarReason())
+	h.placer.SetLastResort(host, s.Phase == hold.Waiting)
+	h.placer.SetRetired(host, s.Kind() == hold.Decommission)
+	h.services.setUncheckedDrain(host, s.Unchecked)
+	switch {
+	case !s.MovesTasks():
+		h.placer.SetDrainStage(host, placement.NotDraining)
+	case s.Phase == hold.Drained:
+		h.placer.SetDrainStage(host, placement.Evacuated)
+	case !h.placer.IsDraining(host):
+		h.placer.SetDrainStage(host, placement.Draining)
 	}
-	for _, at := range []int64{h.expiryOf(rec), rec.Deadline, rec.Suspended.GetUntil()} {
-		if at > h.now {
-			h.armHoldTimer(at)
-		}
+	for _, each := range s.Holds {
+		h.noteExpiry(h.expiryOf(each))
 	}
-	if rec.Drain && !rec.Waits && rec.DrainedAt == 0 {
-		h.armHoldTimer(h.now + drainInterval)
-	}
+	h.armDrainTimer(m)
 }
 
 // armHoldTimer sets a timer for holds.handleTimer, unless an earlier one is set.
@@ -201,87 +178,12 @@ func (s *state) armHoldTimer(at int64) {
 	}
 }
 
-// HoldReason describes why a machine gets no new tasks.
-func HoldReason(rec *record.Hold) string {
-	verb := "frozen"
-	switch {
-	case rec.Decommission:
-		verb = "decommissioned"
-	case rec.Drain:
-		verb = "drained"
+// noteExpiry has handleTimer look for expired holds at a time, unless that is 0.
+func (h *holds) noteExpiry(at int64) {
+	if at != 0 {
+		h.expiryDue = min(cmp.Or(h.expiryDue, at), at)
+		h.armHoldTimer(at)
 	}
-	reason := verb + " by " + rec.By
-	if rec.Reason != "" {
-		reason += ": " + rec.Reason
-	}
-	return reason
-}
-
-// release ends the holds that users have requested. A drain for a maintenance continues, and a freeze that a user's
-// drain has suspended applies again.
-func (h *holds) release(op ReleaseAgents, _ string) (Result, *Error) {
-	for _, host := range op.Hosts {
-		if m := h.byHost[host]; m != nil && m.rec.Planned && m.rec.Suspended == nil {
-			return Result{}, conflict("%s is %s: take it out of Mesos's maintenance schedule", host, HoldReason(m.rec))
-		}
-	}
-	hosts, released := slices.Clone(op.Hosts), map[string]bool{}
-	for _, area := range op.Areas {
-		hosts = append(hosts, h.releaseArea(area)...)
-	}
-	for _, host := range hosts {
-		m := h.byHost[host]
-		if m == nil || UserHold(m.rec) == nil || released[host] {
-			continue
-		}
-		released[host] = true
-		h.exemptHost(UserHold(m.rec).Area, host)
-		if m.rec.Planned {
-			rec := h.edit(m)
-			rec.Suspended = rec.Suspended.Suspended
-		} else {
-			h.end(m, "")
-		}
-	}
-	if len(op.Areas) == 0 {
-		h.exemptFromFreezes(released)
-	}
-	n := len(released)
-	if n > 0 {
-		h.reopenMachines()
-	}
-	h.advanceBatches()
-	return Result{Changed: n > 0 || len(op.Areas) > 0, Count: n}, nil
-}
-
-// end forgets a hold, so that the machine gets new tasks, unless it has suspended another hold.
-func (h *holds) end(m *hostHold, reason string) {
-	rec := m.rec
-	if rec.Planned {
-		h.armHoldTimer(h.now) // a batch may advance
-	}
-	if s := rec.Suspended; s != nil && (s.Until == 0 || h.now < s.Until) {
-		h.restoreSuspended(m)
-		return
-	}
-	delete(h.byHost, rec.Host)
-	h.edit(m)
-	m.gone, h.endedAt = true, h.now
-	h.placer.Hold(rec.Host, "")
-	h.placer.SetLastResort(rec.Host, false)
-	h.placer.SetRetired(rec.Host, false)
-	h.services.setUncheckedDrain(rec.Host, false)
-	h.placer.SetDrainStage(rec.Host, placement.NotDraining)
-	h.emit(&record.Event{Type: "agent.activated", Agent: rec.Agent, Host: rec.Host, Message: reason})
-	h.cancelMoves(m)
-}
-
-// reopenMachines uses the capacity of machines whose holds have ended, unless the hold of an area now applies to them.
-func (h *holds) reopenMachines() {
-	if len(h.areas) > 0 {
-		h.holdNewcomers(h.placer.Agents())
-	}
-	h.services.rebalanceAll()
 }
 
 // handleTimer ends the holds that have expired, and continues drains.
@@ -290,33 +192,56 @@ func (h *holds) handleTimer() {
 		return // another timer replaced this one
 	}
 	h.holdsDue = 0
-	held := len(h.byHost)
-	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
-		m := h.byHost[host]
-		if end := h.expiryOf(m.rec); end != 0 && end <= h.now {
-			h.exemptHost(m.rec.Area, host) // the hold of an area that is drained in batches outlasts it
-			h.end(m, "the time limit of its freeze or drain has passed")
-			continue
-		}
-		h.dropExpiredFreeze(m)
-		h.apply(m)
-		h.drain(m)
+	if h.expiryDue != 0 && h.expiryDue <= h.now {
+		h.endExpired()
+		h.settleMachines()
 	}
-	if len(h.byHost) < held {
-		h.reopenMachines()
+	h.noteExpiry(h.expiryDue)
+	for _, host := range sortedKeys(h.draining) {
+		m := h.draining[host]
+		h.armDrainTimer(m)
+		h.drain(m)
 	}
 	h.advanceBatches()
 }
 
+// endExpired ends the holds whose time limits have passed, and notes the next expiry.
+func (h *holds) endExpired() {
+	const reason = "the time limit of its freeze or drain has passed"
+	h.expiryDue = 0
+	hasPassed := func(at int64) bool {
+		if at > h.now {
+			h.noteExpiry(at)
+		}
+		return at != 0 && at <= h.now
+	}
+	for _, area := range sortedKeys(h.areas) {
+		for _, r := range slices.Clone(h.areas[area]) {
+			if hasPassed(r.rec.Until) {
+				h.endAreaRequest(r, reason)
+			}
+		}
+	}
+	for _, host := range sortedKeys(h.byHost) {
+		h.endHolds(h.byHost[host], reason, func(each hold.Hold) bool { return hasPassed(h.expiryOf(each)) })
+	}
+}
+
 // resume continues the holds that were loaded.
 func (h *holds) resume() {
-	hosts := slices.Sorted(maps.Keys(h.byHost))
-	hosted := h.tasksByHost(hosts)
-	for _, host := range hosts {
-		h.apply(h.byHost[host])
-		h.markDraining(h.byHost[host], hosted[host])
+	for _, area := range sortedKeys(h.areas) {
+		slices.SortFunc(h.areas[area], func(a, b *holdRequest) int { return cmp.Compare(a.rec.Number, b.rec.Number) })
+		for _, r := range h.areas[area] {
+			h.noteExpiry(r.rec.Until)
+		}
 	}
-	if len(hosts) > 0 {
+	for _, host := range sortedKeys(h.byHost) {
+		m := h.byHost[host]
+		h.linkAreas(m)
+		h.apply(m)
+		h.markDraining(m)
+	}
+	if len(h.byHost) > 0 {
 		h.armHoldTimer(h.now)
 	}
 }

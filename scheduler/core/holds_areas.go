@@ -1,18 +1,17 @@
 package core
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// An area is all machines whose agents have the same value of an attribute: rack=r1. The hold of an area
-// holds each of its machines, including those that join later.
+// An area is all machines whose agents have the same value of an attribute: rack=r1. A machine gets a turn for each of
+// its areas' requests as soon as core hears of its agent, and keeps it while the agent is away.
 
 // InArea reports whether an agent is in an area.
 func InArea(a *placement.Status, area string) bool {
@@ -21,109 +20,86 @@ func InArea(a *placement.Status, area string) bool {
 	return isArea && ok && got == value
 }
 
-// areaHold is the hold of an area.
-type areaHold struct{ entry[*record.AreaHold] }
-
-func (h *holds) editArea(a *areaHold) *record.AreaHold {
-	return change(&h.ledger, &a.entry, proto.CloneOf, func(a *record.AreaHold) string {
-		return record.AreaHoldKey(a.Area)
-	})
-}
-
-// holdArea holds an area, and returns how many machines it has now.
-func (h *holds) holdArea(area string, template *record.Hold, keepHolds bool) int {
-	a := h.areas[area]
-	if a == nil {
-		a = &areaHold{entryOf(&record.AreaHold{Area: area})}
-		h.areas[area] = a
+// holdAreas adds a copy of template to the requests of each area.
+func (h *holds) holdAreas(template *record.HoldRequest, areas []string) {
+	if len(areas) == 0 {
+		return
 	}
-	rec := h.editArea(a)
-	requested, before := proto.CloneOf(template), rec.Hold
-	requested.Area = area
-	rec.Hold, rec.Except = proto.CloneOf(requested), nil
-	if before != nil && isRepeatedHold(requested, before) {
-		inheritHold(rec.Hold, before)
-	}
-	hosts := h.hostsIn(area)
-	isHeld := func(host string) bool { return h.byHost[host] != nil }
-	others := slices.DeleteFunc(slices.Clone(hosts), isHeld)
-	held := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return !isHeld(host) })
-	h.holdHosts(requested, held, keepHolds)
-	h.holdHosts(rec.Hold, others, false)
-	return len(hosts)
-}
-
-// hostsIn returns the machines that an area has now.
-func (h *holds) hostsIn(area string) (hosts []string) {
-	for _, a := range h.placer.Agents() {
-		if InArea(&a, area) {
-			hosts = append(hosts, a.Host)
-		}
-	}
-	return slices.Compact(hosts)
-}
-
-// releaseArea ends the hold of an area, and returns the hosts that were held because of it.
-func (h *holds) releaseArea(area string) (hosts []string) {
-	a := h.areas[area]
-	if a == nil {
-		return nil
-	}
-	h.endArea(a)
-	h.dropAreaFreeze(area)
-	for host, m := range h.byHost {
-		if UserHold(m.rec).GetArea() == area {
-			hosts = append(hosts, host)
-		}
-	}
-	slices.Sort(hosts)
-	return hosts
-}
-
-func (h *holds) endArea(a *areaHold) {
-	delete(h.areas, a.rec.Area)
-	h.editArea(a)
-	a.gone = true
-}
-
-// exemptHost keeps the hold of an area from applying to one of its machines again.
-func (h *holds) exemptHost(area, host string) {
-	if a := h.areas[area]; a != nil {
-		rec := h.editArea(a)
-		rec.Except = append(rec.Except, host)
-	}
-}
-
-// exemptFromFreezes keeps machines that a user has activated active, although their areas are frozen.
-func (h *holds) exemptFromFreezes(activated map[string]bool) {
-	for _, area := range sortedKeys(h.areas) {
-		a := h.areas[area]
-		if a.rec.Hold.Drain {
-			continue
-		}
-		for _, host := range h.hostsIn(area) {
-			if activated[host] && h.userHoldOf(host) == nil && !slices.Contains(a.rec.Except, host) {
-				h.exemptHost(area, host)
-			}
-		}
-	}
-}
-
-// holdNewcomers holds the machines that have joined an area since it was held.
-func (h *holds) holdNewcomers(agents []placement.Status) {
-	for _, area := range slices.Sorted(maps.Keys(h.areas)) {
-		rec := h.areas[area].rec
-		if until := rec.Hold.Until; until != 0 && until <= h.now {
-			h.endArea(h.areas[area])
-			continue
-		}
-		var joined []string
+	agents := h.placer.Agents()
+	for _, area := range areas {
+		earlier := h.requestsFor("", area)
+		r := h.addRequest(template, "", area)
 		for i := range agents {
-			if a := &agents[i]; InArea(a, area) && h.byHost[a.Host] == nil && !slices.Contains(rec.Except, a.Host) &&
-				!slices.Contains(joined, a.Host) {
-				joined = append(joined, a.Host)
+			if a := &agents[i]; InArea(a, area) && r.members[a.Host] == nil {
+				h.addTurn(r, a.Host, h.placer.AgentOn(a.Host))
 			}
 		}
-		h.holdHosts(rec.Hold, joined, false)
+		for _, each := range earlier {
+			if hold.Repeats(template, each.rec) {
+				h.replaceAreaRequest(each, r)
+			}
+		}
+		if len(r.members) == 0 && !hold.TakesNewcomers(r.rec) {
+			h.deleteRequest(r)
+		}
+	}
+}
+
+// replaceAreaRequest ends a request that another repeats. That one also gets its machines whose agents are away.
+func (h *holds) replaceAreaRequest(old, next *holdRequest) {
+	for _, host := range sortedKeys(old.members) {
+		turns := old.members[host].rec.Turns
+		turn := turns[indexOfTurn(turns, old.rec)]
+		if next.members[host] == nil && turn.State != record.TurnState_TURN_STATE_ENDED {
+			h.addTurn(next, host, turn.Agent)
+		}
+	}
+	h.endAreaRequest(old, "")
+}
+
+// endAreaRequest deletes the request of an area, and the turns of its machines.
+func (h *holds) endAreaRequest(r *holdRequest, reason string) {
+	for _, host := range sortedKeys(r.members) {
+		m := r.members[host]
+		m.endReason = reason
+		h.dropTurn(m, r)
+	}
+	if !r.gone {
+		h.deleteRequest(r)
+	}
+}
+
+// handleOffers holds the machines that join a held area with an offer, which may come before the list of agents.
+func (h *holds) handleOffers(offers []placement.Offer) {
+	for i := range offers {
+		h.holdNewcomer(offers[i].Host, offers[i].Attributes)
+	}
+	if len(h.unsettled) > 0 {
+		h.settle()
+	}
+}
+
+// holdNewcomer applies the requests of a machine's areas that it has no turn for.
+func (h *holds) holdNewcomer(host string, attributes placement.Attributes) {
+	if len(h.areas) == 0 {
+		return
+	}
+	var missing []*holdRequest
+	collect := func(attribute, value string) {
+		for _, r := range h.areas[attribute+"="+value] {
+			hasExpired := r.rec.Until != 0 && r.rec.Until <= h.now // the timer follows the step's inputs
+			if r.members[host] == nil && hold.TakesNewcomers(r.rec) && !hasExpired && !slices.Contains(missing, r) {
+				missing = append(missing, r)
+			}
+		}
+	}
+	collect("host", host)
+	collect("hostname", host)
+	for _, a := range attributes {
+		collect(a.Name, a.Value)
+	}
+	slices.SortStableFunc(missing, func(a, b *holdRequest) int { return cmp.Compare(a.rec.At, b.rec.At) })
+	for _, r := range missing {
+		h.addTurn(r, host, h.placer.AgentOn(host))
 	}
 }

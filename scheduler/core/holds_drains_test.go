@@ -62,7 +62,7 @@ func TestDrain_AFrozenMachineKeepsItsPlaceInItsBatch(t *testing.T) {
 
 	c.must(ReleaseAgents{Hosts: []string{"a0"}})
 	require.True(t, c.core.placer.IsDraining("a1"))
-	require.NotContains(t, c.core.holds.byHost, "a0", "it has had its turn")
+	require.Empty(t, c.holdOn("a0").Holds, "it has had its turn")
 }
 
 func TestDrain_ADecommissionedMachineKeepsItsPlaceInItsBatchUntilItIsEmpty(t *testing.T) {
@@ -86,7 +86,7 @@ func TestFreeze_CancelsTheMovesOfADrain(t *testing.T) {
 	require.Equal(t, first.Id, c.ready(frontend)[0].Id)
 }
 
-func TestFreeze_OfARackAppliesAsSoonAsTheDrainOfAMachineExpires(t *testing.T) {
+func TestFreeze_OfARackOutlastsTheTimedDrainOfAMachine(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(HoldAgents{Areas: []string{"rack=r1"}})
 	c.must(c.service(frontend, 1))

@@ -1,12 +1,10 @@
 package core
 
 import (
-	"maps"
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -22,53 +20,44 @@ const (
 	inverseRefuseSeconds = 60
 )
 
-// byMesos is the actor that holds machines for planned maintenance.
-const byMesos = "Mesos"
-
 // handleAgentList updates the holds after a new list of agents.
 func (h *holds) handleAgentList() {
+	h.pruneGoneHosts()
+	h.settleMachines()
 	agents := h.placer.Agents()
-	h.holdNewcomers(agents)
 	for i := range agents {
-		if a := &agents[i]; h.placer.IsListed(a.ID) { // the window of any other is unknown, or outdated
+		a := &agents[i]
+		h.holdNewcomer(a.Host, a.Attributes)
+		if h.placer.IsListed(a.ID) { // the window of any other is unknown, or outdated
 			h.applyMaintenance(a.Host, a.Maintenance)
 		}
 	}
-	h.pruneGoneHosts()
+	h.settle()
 }
 
-// applyMaintenance drains a machine before its maintenance. That suspends a user's hold under which tasks would stay.
-// A user's drain continues, and gets the window's deadline unless it has its own.
+// applyMaintenance gives a machine a hold for its maintenance while that is near. The caller must settle.
 func (h *holds) applyMaintenance(host string, w placement.Window) {
 	m := h.byHost[host]
-	tasksStay := m != nil && (!m.rec.Drain || m.rec.Waits)
-	mayDrain := m == nil || tasksStay
-	switch soon := w.From != 0 && w.From-maintenanceLeadTime <= h.wall() && (w.Until == 0 || h.wall() < w.Until); {
-	case m != nil && m.rec.Planned && !soon:
-		h.end(m, "its maintenance is over, or was postponed")
-	case soon && mayDrain:
-		planned := &record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
-			Deadline: h.windowDeadline(w, 0), Reason: maintenanceReason(w)}
-		if tasksStay {
-			planned.Suspended = m.rec
-		}
-		h.holdHosts(planned, []string{host}, false)
-	case m != nil && m.rec.Planned && (m.rec.Reason != maintenanceReason(w) || m.rec.Until != w.Until):
-		h.followMaintenance(m, w)
-	case m != nil && !m.rec.Planned && followsWindow(m.rec):
-		deadline := int64(0)
-		if soon {
-			deadline = h.windowDeadline(w, m.rec.Deadline)
-		}
-		if deadline != m.rec.Deadline {
-			h.edit(m).Deadline = deadline
-			h.apply(m)
-		}
+	isNear := w.From != 0 && w.From-maintenanceLeadTime <= h.wall()
+	isOver := w.Until != 0 && w.Until <= h.wall()
+	if !isNear || isOver {
+		h.endHolds(m, "its maintenance is over, or was postponed", isMaintenance)
+		return
 	}
+	all := h.effective(m).Holds
+	if i := slices.IndexFunc(all, isMaintenance); i >= 0 {
+		h.followMaintenance(m, all[i], w)
+		return
+	}
+	template := &record.HoldRequest{
+		Kind: hold.Maintenance, By: hold.ByMesos, At: h.now, Until: w.Until, Reason: maintenanceReason(w),
+	}
+	r := h.addRequest(template, host, "")
+	m = h.addTurn(r, host, h.placer.AgentOn(host))
+	h.editTurn(m, r.rec).Deadline = h.windowDeadline(w, 0)
 }
 
-// followsWindow reports whether a hold is a drain in progress whose deadline, if any, is that of a maintenance.
-func followsWindow(rec *record.Hold) bool { return rec.Drain && !rec.Waits && rec.Patience == 0 }
+func isMaintenance(h hold.Hold) bool { return !h.IsUsers() }
 
 // windowDeadline returns the deadline of a drain for a window. current is its deadline so far, or 0.
 func (h *holds) windowDeadline(w placement.Window, current int64) int64 {
@@ -79,40 +68,15 @@ func (h *holds) windowDeadline(w placement.Window, current int64) int64 {
 	return max(w.From+h.behind, notBefore)
 }
 
-// followMaintenance moves the deadline and the end of a drain with its window.
-func (h *holds) followMaintenance(m *hostHold, w placement.Window) {
-	rec := h.edit(m)
-	rec.Deadline = h.windowDeadline(w, rec.Deadline)
+// followMaintenance moves the deadline and the end of a hold with its window.
+func (h *holds) followMaintenance(m *hostHold, planned hold.Hold, w placement.Window) {
+	if planned.Request.Reason == maintenanceReason(w) && planned.Request.Until == w.Until {
+		return
+	}
+	rec := h.editRequest(h.requestOf(m, planned.Turn))
 	rec.Until = w.Until
 	rec.Reason = maintenanceReason(w)
-	h.apply(m)
-}
-
-// UserHold returns the hold that a user has requested for a machine, or nil. It is the machine's hold, which may be
-// nil, or the one that a drain for a maintenance has suspended.
-func UserHold(rec *record.Hold) *record.Hold {
-	if rec.GetPlanned() {
-		return rec.Suspended
-	}
-	return rec
-}
-
-// suspendFreeze makes a freeze apply after the drain for a maintenance, which it must not end.
-func suspendFreeze(planned, freeze *record.Hold) {
-	if before := planned.Suspended; before != nil && isRepeatedHold(freeze, before) {
-		inheritHold(freeze, before)
-	}
-	planned.Suspended = freeze
-}
-
-// restoreSuspended replaces a drain with the hold that it has suspended.
-func (h *holds) restoreSuspended(m *hostHold) {
-	m.rec = proto.CloneOf(h.edit(m).Suspended)
-	h.apply(m)
-	h.abandonDrain(m)
-	if !m.rec.Waits {
-		h.start([]string{m.rec.Host})
-	}
+	h.editTurn(m, rec).Deadline = h.windowDeadline(w, planned.Turn.Deadline)
 }
 
 func maintenanceReason(w placement.Window) string {
@@ -120,11 +84,11 @@ func maintenanceReason(w placement.Window) string {
 }
 
 // expiryOf returns when a hold expires, in step time; 0 means never.
-func (h *holds) expiryOf(rec *record.Hold) int64 {
-	if rec.Planned && rec.Until != 0 {
-		return rec.Until + h.behind
+func (h *holds) expiryOf(each hold.Hold) int64 {
+	if isMaintenance(each) && each.Expiry() != 0 {
+		return each.Expiry() + h.behind
 	}
-	return rec.Until
+	return each.Expiry()
 }
 
 // handleInverseOffers accepts the inverse offers of machines that will be empty when their maintenance begins, and
@@ -136,6 +100,7 @@ func (h *holds) handleInverseOffers(e InverseOffers) {
 		host := h.placer.HostOf(o.Agent)
 		if host != "" { // otherwise the next list of agents has it
 			h.applyMaintenance(host, o.Maintenance)
+			h.settleMachines()
 		}
 		resp := &accept
 		if o.Maintenance.From <= h.wall() || h.isDrainStuck(host) {
@@ -143,6 +108,7 @@ func (h *holds) handleInverseOffers(e InverseOffers) {
 		}
 		resp.Offers = append(resp.Offers, o.ID)
 	}
+	h.advanceBatches()
 	for _, resp := range []RespondInverse{accept, decline} {
 		if len(resp.Offers) > 0 {
 			h.call(resp)
@@ -156,7 +122,7 @@ func (h *holds) isDrainStuck(host string) bool {
 	if m == nil {
 		return false
 	}
-	if m.rec.Awaits != "" && m.rec.Deadline == 0 {
+	if m.rec.Awaits != "" && m.state.Deadline == 0 {
 		return true
 	}
 	for _, t := range m.remaining {
@@ -169,26 +135,4 @@ func (h *holds) isDrainStuck(host string) bool {
 		}
 	}
 	return false
-}
-
-// pruneGoneHosts ends the holds of machines that will not return: decommissioned ones that were replaced or have long
-// been gone, and ones that never came back from maintenance.
-func (h *holds) pruneGoneHosts() {
-	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
-		m := h.byHost[host]
-		if !m.rec.Decommission && !m.rec.Planned {
-			continue
-		}
-		agent := h.placer.AgentOn(host)
-		switch gone := h.census.known[m.rec.Agent] == nil; {
-		case agent != "" && agent != m.rec.Agent && h.census.known[agent] != nil && m.rec.Decommission:
-			h.end(m, "another agent has taken its place")
-		case !gone && m.rec.GoneAt != 0:
-			h.edit(m).GoneAt = 0
-		case gone && m.rec.GoneAt == 0:
-			h.edit(m).GoneAt = h.now
-		case gone && m.rec.GoneAt+decommissionedTTL <= h.now && h.noExpiryUntil <= h.now:
-			h.end(m, "its hold has expired, since the machine has had no agent for a week")
-		}
-	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -28,15 +29,15 @@ func TestMaintenance_StopsAndRestartsADatabaseOnAFrozenMachine(t *testing.T) {
 	require.Equal(t, "frozen by ann: bad disk", c.core.placer.HoldReason(v.Host))
 }
 
-func TestMaintenance_ActivationEndsOnlyTheSuspendedHold(t *testing.T) {
+func TestMaintenance_ActivationEndsOnlyTheHoldsOfUsers(t *testing.T) {
 	c := parallelCluster(t, 1)
 	hosts := []string{"a0"}
 	c.must(HoldAgents{Hosts: hosts})
 	c.scheduleMaintenance("a0", 30*minute)
-	drain := c.core.holds.byHost["a0"].rec
-	require.True(t, drain.Planned)
+	drain := c.holdOn("a0").Lead
+	require.Equal(t, hold.Maintenance, drain.Kind)
 	c.must(ReleaseAgents{Hosts: hosts})
-	require.Equal(t, drain.At, c.core.holds.byHost["a0"].rec.At)
+	require.Equal(t, drain.At, c.holdOn("a0").Lead.At)
 	require.Contains(t, c.try(ReleaseAgents{Hosts: hosts}), "take it out of Mesos's maintenance schedule")
 
 	clear(c.maintenance)

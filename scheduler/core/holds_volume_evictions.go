@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/disruption"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 )
 
@@ -105,14 +106,14 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 	local, awaits, down := h.instancesOn(m.rec.Host), "", outages{}
 	for _, i := range local {
 		ok, _ := h.maySpare(i, local, h.outagesOf(down, i.job, func(string) bool { return false }))
-		wouldNeverReturn := m.rec.Decommission && !h.losesNothing(i)
+		wouldNeverReturn := m.state.Kind() == hold.Decommission && !h.losesNothing(i)
 		mustStay := !ok || wouldNeverReturn
 		if mustStay && !late {
 			awaits = cmp.Or(awaits, i.job.rec.Key)
 		}
 	}
 	h.setAwaits(m, awaits)
-	isEarly := m.rec.Planned && h.now < m.rec.Deadline-minDrainTime
+	isEarly := m.state.Kind() == hold.Maintenance && h.now < m.state.Deadline-minDrainTime
 	isMoving := slices.ContainsFunc(m.remaining, func(t *task) bool { return t.run != nil || !t.isPinned() })
 	knowsAgents := h.mesos.subscribed && h.mesos.listed // otherwise a disconnected instance would seem available
 	mustWait := awaits != "" || isEarly || isMoving || !knowsAgents
@@ -129,15 +130,15 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 		h.evict(m, i)
 		if t := h.userOf(i.volume); !late && h.isRunningOn(i.volume) && t.job == i.job {
 			h.editTask(t).Infrastructure = true // not its own fault
-			h.tasks.stop(t, "its machine is "+HoldReason(m.rec))
+			h.tasks.stop(t, "its machine is "+m.state.BarReason())
 		}
 	}
 	return true
 }
 
 func (h *holds) evict(m *hostHold, i localInstance) {
-	list := m.rec.List
-	if m.rec.Decommission || h.losesNothing(i) {
+	list := m.state.Batch()
+	if m.state.Kind() == hold.Decommission || h.losesNothing(i) {
 		list = "" // it will not recover
 	}
 	for _, v := range i.volume.set.attached(i.volume.rec.Instance) {
@@ -202,14 +203,15 @@ func (h *holds) awaitsAny(j *job, instances map[uint32]bool) bool {
 	return false
 }
 
-// recoveringJobs returns, by Hold.list, one job for each machine that has left it with an instance still evicted.
+// recoveringJobs returns, by the ID of a batch, one job for each machine that has left it with an instance still
+// evicted.
 func (h *holds) recoveringJobs() map[string][]string {
 	byList, seen := map[string][]string{}, map[string]bool{}
 	for _, job := range sortedKeys(h.storage.byJob) {
 		for _, v := range h.storage.byJob[job].all {
 			rec, m := v.rec, h.byHost[v.rec.Host]
-			if rec.DrainList != "" && !seen[rec.Host] && (m == nil || m.rec.List != rec.DrainList) &&
-				h.awaits(h.jobByKey[job], rec.Instance) {
+			hasLeftBatch := rec.DrainList != "" && (m == nil || !slices.Contains(m.state.Batches, rec.DrainList))
+			if hasLeftBatch && !seen[rec.Host] && h.awaits(h.jobByKey[job], rec.Instance) {
 				seen[rec.Host], byList[rec.DrainList] = true, append(byList[rec.DrainList], job)
 			}
 		}

@@ -184,9 +184,9 @@ func TestDrain_ABatchWaitsForABrokenInstanceOnlyInProduction(t *testing.T) {
 		c.run(90)
 		c.fails = func(uint32) bool { return true }
 		c.submit(ReleaseAgents{Hosts: []string{"a0"}})
-		require.True(t, c.core.holds.byHost["a1"].rec.Waits, "it gets time to recover")
+		require.True(t, c.waitsForTurn("a1"), "it gets time to recover")
 		c.run(90)
-		require.Equal(t, waits, c.core.holds.byHost["a1"].rec.Waits, job)
+		require.Equal(t, waits, c.waitsForTurn("a1"), job)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestDrain_AMachineThatIsDrainedAnewStillCountsForItsBatch(t *testing.T) {
 	c.must(c.service(database, 1, withData, onFirst))
 	c.must(HoldAgents{Hosts: []string{"a0", "a1"}, Drain: true, Batch: 1, DrainTimeout: 1000})
 	c.must(HoldAgents{Hosts: []string{"a0"}, Drain: true})
-	require.True(t, c.core.holds.byHost["a1"].rec.Waits)
+	require.True(t, c.waitsForTurn("a1"))
 }
 
 func TestVolumes_HoldANewFixedPortWhileTheirAgentIsAway(t *testing.T) {

@@ -365,6 +365,7 @@ func (o *oneOffs) muteEvents() {
 func (h *holds) reopenDrain(host string) {
 	if m := h.byHost[host]; m != nil && m.rec.DrainedAt != 0 {
 		h.edit(m).DrainedAt = 0
+		h.reindex(m)
 		h.armHoldTimer(h.now)
 	}
 }

@@ -19,7 +19,17 @@ type HoldAgents struct {
 	Until        int64 // when it ends by itself, Unix ms; 0: never
 	DrainTimeout int64 // ms after which a drain stops the remaining tasks; 0: never
 	Unchecked    bool  // the stops of a drain go without a preflight
+	Selection    HostSelection
 }
+
+// HostSelection is how a user has chosen the hosts of a request.
+type HostSelection uint8
+
+// Only a request for hosts that are selected by name may replace their other holds.
+const (
+	SelectedByName HostSelection = iota
+	SelectedByCondition
+)
 
 func (HoldAgents) cost() int { return 1 }
 
@@ -42,7 +52,7 @@ func (op HoldAgents) apply(rq *requests) (Result, *Error) {
 	return rq.holds.hold(op, rq.actor)
 }
 
-// ReleaseAgents allows new tasks on machines again.
+// ReleaseAgents ends the requests for areas, and the drains of hosts. A host without a drain loses its other holds.
 type ReleaseAgents struct{ Hosts, Areas []string }
 
 func (ReleaseAgents) cost() int { return 1 }
@@ -51,7 +61,7 @@ func (op ReleaseAgents) subject(*requests) subject {
 	return subject{object: strings.Join(slices.Concat(op.Areas, op.Hosts), " ")}
 }
 
-func (op ReleaseAgents) apply(rq *requests) (Result, *Error) { return rq.holds.release(op, rq.actor) }
+func (op ReleaseAgents) apply(rq *requests) (Result, *Error) { return rq.holds.release(op) }
 
 // StopWork suspends kinds of work in the whole cluster.
 type StopWork struct {

@@ -152,7 +152,7 @@ func TestDrain_RestartsTheOnlyInstanceUntilItIsKilled(t *testing.T) {
 
 	c.fails = func(uint32) bool { return true }
 	c.must(ReleaseAgents{Hosts: []string{"a0"}})
-	require.True(t, c.core.holds.byHost["a1"].rec.Waits, "until the instance has recovered")
+	require.True(t, c.waitsForTurn("a1"), "until the instance has recovered")
 	c.fails = func(uint32) bool { return false }
 	c.run(60)
 	require.NotZero(t, c.core.holds.byHost["a1"].rec.DrainedAt)

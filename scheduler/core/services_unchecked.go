@@ -18,7 +18,7 @@ func (s *state) uncheckPendingStop(instance *slot) (changed bool) {
 	return changed
 }
 
-// setUncheckedDrain mirrors record.Hold.Unchecked.
+// setUncheckedDrain mirrors hold.State.Unchecked.
 func (sv *services) setUncheckedDrain(host string, isUnchecked bool) {
 	if !isUnchecked {
 		delete(sv.uncheckedDrains, host)

@@ -18,7 +18,6 @@ import (
 //
 //	Accepted       runs
 //	Agent          census
-//	AreaHold       holds
 //	Cluster        jobs master requests Core
 //	Coverage       runs
 //	DeadLetter     webhooks
@@ -28,7 +27,8 @@ import (
 //	Estimate       runs
 //	Firehose       webhooks
 //	Group          rollouts jobs deploys groups quarantines
-//	Hold           holds
+//	HeldMachine    holds
+//	HoldRequest    holds
 //	Idempotency    requests
 //	Instance       retention offers tasks rosters services rollouts jobs deploys groups Core
 //	Job            tasks runs workflows rosters services rollouts jobs deploys oneOffs groups master
@@ -296,9 +296,7 @@ type holds struct {
 	tasks    *tasks
 	services *services
 	census   *census
-	byHost   map[string]*hostHold
-	areas    map[string]*areaHold
-	endedAt  int64 // when the last hold of a machine ended, Unix ms
+	holdIndex
 }
 
 // dedications sets agents aside for some jobs.

@@ -112,8 +112,11 @@ func engineMetrics(e *engine.Engine) []prometheus.Collector {
 				}
 				return n
 			}),
-		gauge("perigee_held_agents", "Machines that are frozen, drained or decommissioned.", func() float64 {
-			return countRecords(e.View().Holds)
+		gauge("perigee_held_agents", "Machines that are frozen, drained or decommissioned.", func() (n float64) {
+			for range e.View().Holds {
+				n++
+			}
+			return n
 		}),
 		gauge("perigee_held_work",
 			"Kinds of work that are held in the whole cluster, slow replacements of lost tasks included.",

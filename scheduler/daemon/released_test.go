@@ -30,7 +30,7 @@ var archivesWithBackups = []string{"files", "suspect", "quarantine"}
 // this list with the next release.
 var unreleasedKinds = []string{
 	record.KeyLeaderships, record.PrefixRunGroup, record.PrefixSignOut, record.PrefixStageUser,
-	record.PrefixUnrepaired,
+	record.PrefixUnrepaired, record.PrefixHeldMachine, record.PrefixHoldRequest,
 }
 
 func TestReleased_ArchivesHaveEveryKindOfRecord(t *testing.T) {
@@ -214,6 +214,7 @@ func (r *releasedState) checkJournal(before *contents.State, changed ...string) 
 	after := r.readJournal()
 	require.NoError(r, contents.Verify(after))
 	for key := range before.Records("") {
+		key = keyAfterMigration(key)
 		if isUnchanged(key) && !slices.Contains(consumedKinds, record.KindOf(key)) {
 			assert.NotNil(r, after.Get(key), "the record %s is lost", key)
 		}
@@ -240,6 +241,17 @@ func (r *releasedState) checkJournal(before *contents.State, changed ...string) 
 			r.Errorf("a task is started for %s", task.Name)
 		}
 	}
+}
+
+// keyAfterMigration returns the key of the record that takes the place of a released one.
+func keyAfterMigration(key string) string {
+	if host, ok := strings.CutPrefix(key, record.PrefixHold); ok {
+		return record.HeldMachineKey(host)
+	}
+	if area, ok := strings.CutPrefix(key, record.PrefixAreaHold); ok {
+		return record.HoldRequestKey("", area, 1)
+	}
+	return key
 }
 
 func viewOfRunningTasks(state *contents.State) *restore.MesosView {

@@ -210,7 +210,7 @@ func (w *world) inForce() (all []string) {
 	if v.Job("web/prod/unchecked").SkipHealth {
 		all = append(all, "skip-health")
 	}
-	if v.Hold("h1") != nil {
+	if v.Hold("h1").IsHeldByUser() {
 		all = append(all, "hold")
 	}
 	v.Stops(func(*record.Stop) bool { all = append(all, "stop"); return true })

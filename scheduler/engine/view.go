@@ -225,17 +225,6 @@ func (v *View) Agent(id string) *record.Agent {
 	return a
 }
 
-// Hold returns the hold that keeps new tasks off a machine, or nil if there is none.
-func (v *View) Hold(host string) *record.Hold {
-	h, _ := v.records.Get(record.HoldKey(host)).(*record.Hold)
-	return h
-}
-
-// Holds yields the holds that keep new tasks off machines, by host name.
-func (v *View) Holds(yield func(*record.Hold) bool) {
-	ascendKind(v.records, record.PrefixHold, yield)
-}
-
 // Dedication returns the stored dedication of a host name or of attribute=value, or nil.
 func (v *View) Dedication(selector string) *record.Dedication {
 	d, _ := v.records.Get(record.DedicationKey(selector)).(*record.Dedication)
@@ -245,12 +234,6 @@ func (v *View) Dedication(selector string) *record.Dedication {
 // Dedications yields the stored dedications, by selector.
 func (v *View) Dedications(yield func(*record.Dedication) bool) {
 	ascendKind(v.records, record.PrefixDedication, yield)
-}
-
-// AreaHold returns the hold of an area, given as attribute=value, or nil if there is none.
-func (v *View) AreaHold(area string) *record.AreaHold {
-	h, _ := v.records.Get(record.AreaHoldKey(area)).(*record.AreaHold)
-	return h
 }
 
 // Stops yields the operations that are suspended in the whole cluster, by name.

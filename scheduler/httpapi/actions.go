@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/allow"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -93,15 +93,16 @@ func (f actionFinder) isHeld(work api.Work) bool {
 }
 
 func (f actionFinder) ofAgent(a *placement.Status) api.Actions {
-	hold := core.UserHold(f.v.Hold(a.Host))
-	isFrozen := hold != nil && !hold.Drain && hold.Until == 0 // a temporary freeze may get another end
-	isEmptied := hold.GetDrainedAt() != 0                     // until then, a repeated drain may set a deadline
-	isPresent := a.ID != ""                                   // a held machine may be gone
+	s := f.v.Hold(a.Host)
+	isPermanent := func(h hold.Hold) bool { return h.IsUsers() && h.Expiry() == 0 }
+	isFrozen := !s.Has(hold.Drain) && slices.ContainsFunc(s.Holds, isPermanent) // a freeze would end a drain
+	isEmptied := s.Phase == hold.Drained && s.Kind() != hold.Maintenance        // until then, it may get a deadline
+	isPresent := a.ID != ""                                                     // a held machine may be gone
 	return f.permitted(states{
 		"freeze-agents":       isPresent && !isFrozen,
 		"drain-agents":        isPresent && !isEmptied,
-		"decommission-agents": isPresent && !(isEmptied && hold.Decommission),
-		"activate-agents":     hold != nil,
+		"decommission-agents": isPresent && !(isEmptied && s.Kind() == hold.Decommission),
+		"activate-agents":     s.IsHeldByUser(),
 	}, f.withoutObject)
 }
 

@@ -45,9 +45,12 @@ func (s agentHandlers) holdAgents(
 	if err != nil {
 		return nil, err
 	}
-	op := core.HoldAgents{Hosts: selected.hostsOutsideAreas(), Areas: selected.areas, Drain: state == api.AgentDraining,
+	op := core.HoldAgents{Hosts: selected.single, Areas: selected.areas, Drain: state == api.AgentDraining,
 		Decommission: state == api.AgentDecommissioned,
 		Batch:        in.Batch, Reason: in.Reason, DrainTimeout: in.Deadline.Millis(), Unchecked: in.Unchecked}
+	if len(in.Where) > 0 {
+		op.Selection = core.SelectedByCondition
+	}
 	op.Until, err = expiryAfter("body.for", in.For)
 	if err != nil {
 		return nil, err
@@ -70,45 +73,32 @@ func (s agentHandlers) holdAgents(
 	}
 	before := s.Scheduler.View()
 	out, err := s.changeAgents(ctx, op, selected.hosts)
-	if err == nil && state != api.AgentFrozen {
+	if err != nil {
+		return nil, err
+	}
+	if state == api.AgentFrozen {
+		out.Body.Warnings = core.JoinWarnings(drainWarnings(s.Scheduler.View(), selected.hosts))
+	} else {
 		out.Body.Warnings = s.sourceWarnings(ctx, sources.JobsOn(before, selected.hosts)...)
 	}
-	if err == nil {
-		out.Body.Warnings = append(out.Body.Warnings, selected.warnings()...)
-	}
-	return out, err
+	out.Body.Warnings = append(out.Body.Warnings, selected.warnings()...)
+	return out, nil
 }
 
 func (s agentHandlers) activateAgents(
 	ctx context.Context, _ *struct{}, in *api.AgentsRequest,
 ) (*opResponse[api.AgentsChanged], error) {
-	selected, err := s.selectAgents(ctx, in, func(v *engine.View, a *placement.Status, area string) bool {
-		hold := core.UserHold(v.Hold(a.Host))
-		// Else it was held individually.
-		return hold != nil && (hold.Area == area || v.AreaHold(area) == nil)
-	})
+	selected, err := s.selectAgents(ctx, in, isHeldByUser)
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.changeAgents(ctx, core.ReleaseAgents{Hosts: selected.hosts, Areas: selected.areas}, selected.hosts)
+	out, err := s.changeAgents(ctx, core.ReleaseAgents{Hosts: selected.single, Areas: selected.areas}, selected.hosts)
 	if err != nil {
 		return nil, err
 	}
 	active, warnings := withoutHeld(s.Scheduler.View(), selected.hosts)
 	out.Body.Hosts, out.Body.Warnings = active, core.JoinWarnings(selected.warnings(), warnings)
 	return out, nil
-}
-
-// withoutHeld returns the hosts that no user holds after their activation, and a warning for each of the others.
-func withoutHeld(v *engine.View, hosts []string) (active, warnings []string) {
-	active = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
-		hold := core.UserHold(v.Hold(host))
-		if hold != nil {
-			warnings = append(warnings, host+" is still "+core.HoldReason(hold)+"; to end that too, activate it again")
-		}
-		return hold != nil
-	})
-	return active, warnings
 }
 
 func (s agentHandlers) changeAgents(
@@ -141,10 +131,15 @@ func (s agentHandlers) checkSources(
 	return reply(report), err
 }
 
-func anyAgent(*engine.View, *placement.Status, string) bool { return true }
+// agentFilter reports whether a request applies to an agent that it selects by an area or a condition.
+type agentFilter func(*engine.View, *placement.Status) bool
+
+func anyAgent(*engine.View, *placement.Status) bool { return true }
 
 // hasAgent excludes held machines that are gone.
-func hasAgent(_ *engine.View, a *placement.Status, _ string) bool { return a.ID != "" }
+func hasAgent(_ *engine.View, a *placement.Status) bool { return a.ID != "" }
+
+func isHeldByUser(v *engine.View, a *placement.Status) bool { return v.Hold(a.Host).IsHeldByUser() }
 
 // expiryAfter validates d and returns the time d from now in Unix ms, or 0 if d is 0.
 func expiryAfter(field string, d api.Duration) (int64, error) {
@@ -161,7 +156,7 @@ func expiryAfter(field string, d api.Duration) (int64, error) {
 type agentSelection struct {
 	hosts  []string // of all selected agents, sorted
 	areas  []string // attribute=value
-	inArea map[string]bool
+	single []string // the hosts that are selected by name or by a condition, sorted
 	// Hosts that are left out because a condition tests their attributes, which are unknown.
 	skipped []string
 }
@@ -178,15 +173,9 @@ func (a *agentSelection) warnings() []string {
 		english.List(a.skipped, maxSkippedNamed) + ". To include them, name them instead of using a condition"}
 }
 
-// hostsOutsideAreas returns the hosts that are in none of the areas.
-func (a *agentSelection) hostsOutsideAreas() []string {
-	return slices.DeleteFunc(slices.Clone(a.hosts), func(host string) bool { return a.inArea[host] })
-}
-
-// selectAgents returns the agents that a request selects. Agents selected by an area or a
-// condition are included only if applies returns true; its area is "" for a condition.
+// selectAgents returns the agents that a request selects.
 func (s agentHandlers) selectAgents(
-	ctx context.Context, in *api.AgentsRequest, applies func(v *engine.View, a *placement.Status, area string) bool,
+	ctx context.Context, in *api.AgentsRequest, applies agentFilter,
 ) (selected agentSelection, err error) {
 	if err := checkReason(in.Reason); err != nil {
 		return selected, err
@@ -220,39 +209,14 @@ func (s agentHandlers) selectAgents(
 	if err := constraint.CheckAttributes(where, names); err != nil {
 		return selected, newProblem(http.StatusNotFound, "%v", err).withKind("not-found")
 	}
-	testsAttributes := slices.ContainsFunc(where, func(c constraint.Constraint) bool { return c.Name() != "host" })
-	named := map[string]bool{}
-	selected.inArea = map[string]bool{}
-	for i := range agents {
-		a := &agents[i]
-		found := slices.Contains(in.Agents, a.Host) || a.ID != "" && slices.Contains(in.Agents, a.ID)
-		for _, name := range in.Agents {
-			if core.InArea(a, name) {
-				named[name], found = true, found || applies(v, a, name)
-				selected.inArea[a.Host] = true
-			}
-		}
-		matches := len(where) > 0 &&
-			!slices.ContainsFunc(where, func(c constraint.Constraint) bool { return !c.Match(attributesWithHost{a}) })
-		if !found && !(matches && applies(v, a, "")) {
-			continue
-		}
-		lacksAttributes := !a.Active && len(a.Attributes) == 0
-		if testsAttributes && lacksAttributes { // it would meet any negative condition
-			selected.skipped = append(selected.skipped, a.Host)
-			continue
-		}
-		selected.hosts = append(selected.hosts, a.Host)
-		named[a.Host], named[a.ID] = true, true
+	var named map[string]bool
+	if len(where) > 0 {
+		selected.addMatching(v, agents, where, applies)
+	} else {
+		named = selected.addNamed(v, agents, in.Agents, applies)
 	}
-	for _, name := range in.Agents {
-		if strings.Contains(name, "=") && (named[name] || v.AreaHold(name) != nil) {
-			selected.areas = append(selected.areas, name)
-			named[name] = true
-		}
-	}
-	slices.Sort(selected.hosts)
-	selected.hosts = slices.Compact(selected.hosts)
+	selected.hosts = slices.Compact(slices.Sorted(slices.Values(selected.hosts)))
+	selected.single = slices.Compact(slices.Sorted(slices.Values(selected.single)))
 	unknown := slices.DeleteFunc(slices.Clone(in.Agents), func(name string) bool { return named[name] })
 	switch {
 	case len(unknown) > 0:
@@ -264,6 +228,60 @@ func (s agentHandlers) selectAgents(
 			withKind("not-found")
 	}
 	return selected, nil
+}
+
+// addMatching selects the agents that meet all conditions.
+func (a *agentSelection) addMatching(
+	v *engine.View, agents []placement.Status, where []constraint.Constraint, applies agentFilter,
+) {
+	testsAttributes := slices.ContainsFunc(where, func(c constraint.Constraint) bool { return c.Name() != "host" })
+	for i := range agents {
+		agent := &agents[i]
+		isViolated := func(c constraint.Constraint) bool { return !c.Match(attributesWithHost{agent}) }
+		if slices.ContainsFunc(where, isViolated) || !applies(v, agent) {
+			continue
+		}
+		lacksAttributes := !agent.Active && len(agent.Attributes) == 0
+		if testsAttributes && lacksAttributes { // it would meet any negative condition
+			a.skipped = append(a.skipped, agent.Host)
+			continue
+		}
+		a.hosts = append(a.hosts, agent.Host)
+		a.single = append(a.single, agent.Host)
+	}
+}
+
+// addNamed selects agents by their hosts, IDs and areas. It returns which of these names exist.
+func (a *agentSelection) addNamed(
+	v *engine.View, agents []placement.Status, names []string, applies agentFilter,
+) (exists map[string]bool) {
+	isWanted, exists := map[string]bool{}, map[string]bool{}
+	for _, name := range names {
+		if strings.Contains(name, "=") && !isWanted[name] {
+			a.areas = append(a.areas, name)
+			exists[name] = len(v.AreaRequests(name)) > 0
+		}
+		isWanted[name] = true
+	}
+	for i := range agents {
+		agent := &agents[i]
+		if isWanted[agent.Host] || agent.ID != "" && isWanted[agent.ID] {
+			a.hosts = append(a.hosts, agent.Host)
+			a.single = append(a.single, agent.Host)
+			exists[agent.Host], exists[agent.ID] = true, true
+		}
+		for _, area := range a.areas {
+			wasInArea := len(agent.Attributes) == 0 && isHeldWith(v.Hold(agent.Host), area) // its agent is away
+			if !core.InArea(agent, area) && !wasInArea {
+				continue
+			}
+			exists[area] = true
+			if applies(v, agent) {
+				a.hosts = append(a.hosts, agent.Host)
+			}
+		}
+	}
+	return exists
 }
 
 // attributesWithHost adds the host name to an agent's attributes.

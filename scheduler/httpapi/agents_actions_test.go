@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -127,10 +128,10 @@ func testHoldAgents_BadInput(t *testing.T) {
 	require.Nil(t, read[api.Agent](w, "/v1/agents/host-1").Hold)
 }
 
-func TestActivate_NamesMachinesThatAreFrozenAgain(t *testing.T) {
-	bubble.Run(t, testActivate_NamesMachinesThatAreFrozenAgain)
+func TestActivate_NamesMachinesThatAreStillFrozen(t *testing.T) {
+	bubble.Run(t, testActivate_NamesMachinesThatAreStillFrozen)
 }
-func testActivate_NamesMachinesThatAreFrozenAgain(t *testing.T) {
+func testActivate_NamesMachinesThatAreStillFrozen(t *testing.T) {
 	w := begin(t)
 	w.racks()
 	w.eventually("the agents are known", func() bool {
@@ -147,4 +148,55 @@ func testActivate_NamesMachinesThatAreFrozenAgain(t *testing.T) {
 	require.NotContains(t, changed.Hosts, "host-3")
 	require.Len(t, changed.Warnings, 1)
 	require.Regexp(t, "^host-3 is still frozen by .*: bad disk", changed.Warnings[0])
+}
+
+func TestActivate_ARackKeepsTheHoldsOfItsMachines(t *testing.T) {
+	bubble.Run(t, testActivate_ARackKeepsTheHoldsOfItsMachines)
+}
+func testActivate_ARackKeepsTheHoldsOfItsMachines(t *testing.T) {
+	w := begin(t)
+	w.racks()
+	w.eventually("the agents are known", func() bool {
+		const request = `{"agents":["host-3"],"reason":"bad disk"}`
+		return w.do("POST", "/v1/agents/decommission", request).status == http.StatusOK
+	})
+	rack := api.AgentsRequest{Agents: []string{"rack=r2"}}
+	changed, err := w.FreezeAgents(ctx, api.AgentsRequest{Agents: rack.Agents, For: api.Duration(time.Hour)},
+		client.WriteOptions{})
+	require.NoError(t, err)
+	require.Regexp(t, "^host-3 is still decommissioned by .*: bad disk$", changed.Warnings[0])
+	agent := read[api.Agent](w, "/v1/agents/host-3")
+	require.Equal(t, api.AgentDecommissioned, agent.Hold.State)
+	require.Nil(t, agent.Hold.Until)
+	require.Len(t, agent.Holds, 2)
+	require.Equal(t, "rack=r2", agent.Holds[1].Area)
+	require.NotNil(t, agent.Holds[1].Until)
+
+	w.deliver(core.AgentRemoved{Agent: "agent-2"})
+	w.eventually("the agent is gone", func() bool { return read[api.Agent](w, "/v1/agents/host-2").Gone })
+	changed, err = w.ActivateAgents(ctx, rack, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Equal(t, []string{"host-2"}, changed.Hosts)
+	require.Len(t, changed.Warnings, 1)
+	require.Regexp(t, "^host-3 is still decommissioned .*`perigee agent activate host-3`$", changed.Warnings[0])
+
+	changed, err = w.ActivateAgents(ctx, rack, client.WriteOptions{})
+	require.NoError(t, err)
+	require.False(t, changed.Changed)
+	require.Len(t, read[api.Agent](w, "/v1/agents/host-3").Holds, 1)
+}
+
+func TestFreeze_ByAConditionStopsNoDrain(t *testing.T) {
+	bubble.Run(t, testFreeze_ByAConditionStopsNoDrain)
+}
+func testFreeze_ByAConditionStopsNoDrain(t *testing.T) {
+	w := begin(t)
+	w.racks()
+	w.eventually("the agents are known", func() bool {
+		return w.do("POST", "/v1/agents/drain", `{"agents":["host-1"]}`).status == http.StatusOK
+	})
+	require.Contains(t, w.do("POST", "/v1/agents/freeze", `{"where":["rack=r1"]}`).body, "host-1 is still drained")
+	require.JSONEq(t, `{"hosts":["host-1"],"changed":true}`,
+		w.do("POST", "/v1/agents/freeze", `{"agents":["host-1"]}`).body)
+	require.Equal(t, api.AgentFrozen, read[api.Agent](w, "/v1/agents/host-1").Hold.State)
 }

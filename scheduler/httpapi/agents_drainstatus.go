@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/service"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -23,12 +24,11 @@ func agentsAndHeldHosts(ctx context.Context, v *engine.View) (agents []placement
 	}
 	byHost := func(a placement.Status, host string) int { return strings.Compare(a.Host, host) }
 	var gone []placement.Status
-	v.Holds(func(h *record.Hold) bool {
-		if _, ok := slices.BinarySearchFunc(agents, h.Host, byHost); !ok {
-			gone = append(gone, placement.Status{Host: h.Host})
+	for host := range v.Holds {
+		if _, ok := slices.BinarySearchFunc(agents, host, byHost); !ok {
+			gone = append(gone, placement.Status{Host: host})
 		}
-		return true
-	})
+	}
 	if gone != nil {
 		agents = slices.Concat(agents, gone)
 		slices.SortStableFunc(agents, func(a, b placement.Status) int { return cmp.Compare(a.Host, b.Host) })
@@ -40,27 +40,28 @@ func agentsAndHeldHosts(ctx context.Context, v *engine.View) (agents []placement
 // may see.
 func agentFor(ctx context.Context, v *engine.View, a *placement.Status, note string) api.Agent {
 	out := agentOf(v, a, note)
-	if h := out.Hold; h != nil && h.State != api.AgentFrozen && !h.Waits && h.DrainedAt == nil {
-		h.Leaving = leavingTasks(v, a.ID, callerOf(ctx).sees)
+	s := v.Hold(a.Host)
+	if s.Phase == hold.Draining {
+		out.Hold.Leaving = leavingTasks(v, a.ID, callerOf(ctx).sees)
 	}
-	if h := v.Hold(a.Host); h.GetAwaits() != "" {
-		out.Hold.Blocked = drainObstacle(callerOf(ctx), v, h)
+	if s.Awaits != "" {
+		out.Hold.Blocked = drainObstacle(callerOf(ctx), v, a.Host, s)
 	}
 	return out
 }
 
 // drainObstacle describes the job that a drain waits for.
-func drainObstacle(c *caller, v *engine.View, h *record.Hold) string {
+func drainObstacle(c *caller, v *engine.View, host string, s hold.State) string {
 	job := record.HiddenJob
-	if c.sees(h.Awaits) {
-		job = h.Awaits
+	if c.sees(s.Awaits) {
+		job = s.Awaits
 	}
 	switch {
-	case h.Waits:
+	case s.Phase == hold.Waiting:
 		return "waits until the instances of " + job + " on other machines have recovered"
-	case h.Decommission:
+	case s.Kind() == hold.Decommission:
 		return "has a volume of " + job
-	case !canEverSpare(v, h.Awaits, h.Host):
+	case !canEverSpare(v, s.Awaits, host):
 		return job + " can never spare its instances here: they run until the drain's deadline, or `perigee kill`"
 	}
 	return "waits until " + job + " can spare its instances here"
@@ -115,7 +116,7 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 	}
 	if volume := volumeUsedBy(v, t); volume != nil {
 		when := "stops after the machine's other tasks, once its job can spare it"
-		if v.Hold(t.Host).GetDecommission() {
+		if v.Hold(t.Host).Kind() == hold.Decommission {
 			when = "runs until the deadline"
 		}
 		return fmt.Sprintf("cannot move, since its volume is here, and %s: `perigee kill %s` stops it now, and "+

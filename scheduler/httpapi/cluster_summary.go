@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
@@ -39,9 +40,8 @@ func (s clusterHandlers) getSummary(
 	out.Body.Quarantines = slices.DeleteFunc(quarantines, scope.lacksQuarantine)
 	sumAgents(&out.Body, agents, in.By)
 	for i := range out.Body.Places {
-		if h := v.AreaHold(in.By + "=" + out.Body.Places[i].Value); h != nil {
-			out.Body.Places[i].Hold = holdOf(h.Hold)
-		}
+		place := &out.Body.Places[i]
+		place.Hold = holdOf(hold.OfArea(v.AreaRequests(in.By + "=" + place.Value)))
 	}
 	s.sumJobs(&out.Body, v, scope.hasJob)
 	s.completeAttention(&out.Body, scope)

@@ -231,7 +231,7 @@ func TestSources_ADrainWarnsAndBegins(t *testing.T) {
 			code, _, errs := w.runCLI("", "agent", "drain", "host-1", "--detach")
 			require.Zero(t, code, errs)
 			require.Contains(t, errs, want)
-			require.Equal(t, requestedAt.UnixMilli(), w.engine.View().Hold("host-1").At)
+			require.Equal(t, requestedAt.UnixMilli(), w.engine.View().Hold("host-1").Lead.At)
 			require.Len(t, r.set(1, 0), 1, "only the jobs on that agent")
 		})
 	}

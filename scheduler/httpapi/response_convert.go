@@ -12,9 +12,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/diagnose"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -239,15 +239,13 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 		}
 	}
 	// The latest observations of placement may be some seconds old.
-	if rec := v.Hold(a.Host); rec != nil {
-		out.Hold, out.Barred = holdOf(rec), core.HoldReason(rec)
+	if s := v.Hold(a.Host); s.Phase != hold.Active {
+		out.Hold, out.Holds = holdOf(s), holdsOf(s)
+		out.Barred = s.BarReason()
 		out.Gone = a.ID == ""
-		out.ID = cmp.Or(a.ID, rec.Agent)
-		if a.ID != "" && !a.Active {
+		out.ID = cmp.Or(a.ID, s.Agent)
+		if a.ID != "" && !a.Active && s.Phase != hold.Waiting {
 			out.Barred += "; not active in Mesos"
-		}
-		if rec.Waits {
-			out.Barred = core.BarReason(rec)
 		}
 	} else if a.Held != "" {
 		out.Barred = ""
@@ -308,20 +306,6 @@ func timedActionsOf(r *record.Job) []api.TimedAction {
 		out = append(out, a)
 	}
 	return out
-}
-
-func holdOf(rec *record.Hold) *api.AgentHold {
-	h := &api.AgentHold{State: api.AgentFrozen, Reason: rec.Reason, By: rec.By, At: *record.OptionalTime(rec.At),
-		Until:    record.OptionalTime(rec.Until),
-		Deadline: record.OptionalTime(rec.Deadline), DrainedAt: record.OptionalTime(rec.DrainedAt),
-		Area: rec.Area, Waits: rec.Waits}
-	switch {
-	case rec.Decommission:
-		h.State = api.AgentDecommissioned
-	case rec.Drain:
-		h.State = api.AgentDraining
-	}
-	return h
 }
 
 // readyWaitOf returns api.Task.ReadyWait. The record keeps its last value after the task stops.

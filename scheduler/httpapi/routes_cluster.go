@@ -174,7 +174,9 @@ func (r routes) cluster() {
 		agents.decommissionAgents)
 	write(r, operation{id: "activate-agents", route: "POST " + agentsPath + "/activate",
 		summary: "Place new tasks on agents again",
-		perm:    operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
+		description: "For an area, ends the holds that were requested for it. For an agent, ends its drains or, " +
+			"if it has none, its other holds. Agents that are still held are named in `warnings` instead of `hosts`.",
+		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
 		agents.activateAgents)
 	write(r, operation{id: "check-sources", route: "POST /v1/sources/check",
 		summary: "Check that the images and artifacts of current deploys still exist",

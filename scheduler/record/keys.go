@@ -132,10 +132,10 @@ func DeadLetterKey(webhook string, at *Position) string {
 // AgentKey returns the key of an agent.
 func AgentKey(id string) string { return PrefixAgent + id }
 
-// HoldKey returns the key of the hold on a machine.
+// HoldKey returns the key under which earlier releases stored the hold on a machine.
 func HoldKey(host string) string { return PrefixHold + host }
 
-// AreaHoldKey returns the key of the hold on an area.
+// AreaHoldKey returns the key under which earlier releases stored the hold on an area.
 func AreaHoldKey(area string) string { return PrefixAreaHold + area }
 
 // DedicationKey returns the key of the dedication of a host, or of attribute=value.

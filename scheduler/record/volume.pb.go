@@ -115,7 +115,7 @@ type Volume struct {
 	Ports      []uint32          `protobuf:"varint,24,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                                                             // the fixed ones that the instance holds
 	Attributes map[string]string `protobuf:"bytes,25,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its agent
 	Evicted    bool              `protobuf:"varint,26,opt,name=evicted,proto3" json:"evicted,omitempty"`                                                                                // a drain has stopped its instance, which has not served since
-	DrainList  string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
+	DrainList  string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the HoldRequest.batch_id whose next machine waits until it does
 	Openings   *VolumeOpenings   `protobuf:"bytes,29,opt,name=openings,proto3" json:"openings,omitempty"`                                                                               // unset until a task is launched with it
 	// Its instance waits for a user's choice while it has one of these.
 	Copies        []*VolumeCopy `protobuf:"bytes,30,rep,name=copies,proto3" json:"copies,omitempty"`                 // other machines that have it, while its own is missing or unknown

@@ -30,14 +30,14 @@ type checks struct {
 	removed     map[string]bool     // keys of runs that were removed with their jobs in the step that created them
 	userChanged map[string]bool     // jobs that users changed in this entry
 	events      eventChecks
-	holds       []*record.Hold // drained machines that this entry releases
+	holds       holdChecks
 	workflows   workflowChecks
 	volumes     volumeChecks
 }
 
 func newChecks(w *world) *checks {
 	return &checks{w: w, specs: map[string]*parsedSpec{}, runs: map[string][]string{}, removed: map[string]bool{},
-		userChanged: map[string]bool{}, volumes: newVolumeChecks(),
+		userChanged: map[string]bool{}, volumes: newVolumeChecks(), holds: newHoldChecks(),
 		crons: newCronChecks(), tasks: newTaskChecks(), leaders: newLeaderChecks(), offers: newOfferChecks(),
 		deploys: newDeployChecks(), events: newEventChecks(), workflows: newWorkflowChecks()}
 }
@@ -134,9 +134,9 @@ func (c *checks) recordWritten(key string, before, after core.Record) {
 		c.volumeWritten(old, after)
 	case *record.Pool:
 		c.workflows.resized[after.Name] = true
-	case *record.Hold:
-		old, _ := before.(*record.Hold)
-		c.holdWritten(old, after)
+	case *record.HeldMachine:
+		old, _ := before.(*record.HeldMachine)
+		c.heldMachineWritten(old, after)
 	case *record.Group:
 		old, _ := before.(*record.Group)
 		c.groupWritten(old, after)
@@ -252,6 +252,7 @@ const slowCheckInterval = 48
 func (c *checks) afterStep() {
 	c.checkOffersNotHoarded()
 	c.excuseUndiscovered()
+	c.observeClocks()
 	c.steps++
 	if c.steps%(slowCheckInterval*c.w.scale) == 0 {
 		c.checkPendingReasons()

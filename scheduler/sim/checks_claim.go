@@ -31,7 +31,7 @@ func (d *decision) checkClaims() {
 	}
 	maps.DeleteFunc(d.claims, func(agent string, c claim) bool {
 		t, l := d.task(c.task), d.layout()
-		return c.until <= d.now || !l.isDue(t, d.now) || d.hold(d.agents[agent].Host) != nil ||
+		return c.until <= d.now || !l.isDue(t, d.now) || d.isBarred(d.agents[agent].Host) ||
 			t.Deploy != c.deploy ||
 			slices.ContainsFunc(l.residents, func(r *resident) bool { return r.job == t.Job && d.isNew(r) })
 	})

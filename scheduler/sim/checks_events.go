@@ -43,6 +43,7 @@ func newEventChecks() eventChecks {
 func (c *checks) checkEvent(e *record.Event) {
 	c.checkCatalogue(e)
 	c.checkJobEvent(e)
+	c.checkHolds(e)
 	switch kind, verb, _ := strings.Cut(e.Type, "."); kind {
 	case "task":
 		c.checkTaskEvent(e, verb)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -60,7 +61,7 @@ func (d *decision) isNew(r *resident) bool {
 
 // choiceObstacle returns the rule that the choice of an agent for a new resident breaks, or "".
 func (d *decision) choiceObstacle(f fit, at site, isSelf func(*resident) bool) string {
-	if d.hold(at.host) != nil {
+	if d.isBarred(at.host) {
 		return "the machine is held"
 	}
 	others := *f.layout
@@ -89,7 +90,7 @@ func (d *decision) checkLaunch(t *record.Task) {
 	f, at := d.layout().fitOf(t, false), site{d.c.w.byHost[t.Host], t.Agent}
 	broken := f.agentObstacle(at)
 	switch {
-	case d.hold(t.Host).GetDrainedAt() != 0:
+	case d.hold(t.Host).DrainedAt != 0:
 		broken = "the machine is drained"
 	case slices.ContainsFunc(f.reservedPorts(at), func(port uint32) bool { return slices.Contains(t.Ports, port) }):
 		broken = "it takes the fixed port of a reservation"
@@ -200,8 +201,9 @@ func (d *decision) betterDomain(f fit, own *resident) string {
 			d.isApartFromClaim(f, at) || f.avoids(at) || d.agents[at.id].ID == "" {
 			continue
 		}
-		h := d.hold(at.host)
-		if h != nil && !h.Decommission && d.now-tasks[0].CreatedAt < min(spreadWait, f.spec.Update.Deadline.Millis()/2) {
+		bar := d.hold(at.host).Bar
+		willReturn := bar != nil && bar.Kind != hold.Decommission
+		if willReturn && d.now-tasks[0].CreatedAt < min(spreadWait, f.spec.Update.Deadline.Millis()/2) {
 			return fmt.Sprintf("the %[2]s of the held %[1]s has fewer instances", at.host, attribute)
 		}
 		if d.isUsable(at) && covers(d.offered(at.id), f.roomOn(at).Amounts) {

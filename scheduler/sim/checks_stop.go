@@ -6,15 +6,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // checkStops checks the serving tasks that a step stops before their replacements serve, and the drains that it starts.
 func (d *decision) checkStops() {
-	maps.DeleteFunc(d.drained, func(at slot, h *record.Hold) bool {
+	maps.DeleteFunc(d.drained, func(at slot, h *drain) bool {
 		r := d.layout().reservationOf(at)
-		return !d.wants(at) || d.isServed(at) || r == nil || r.agent.host != h.Host || d.quarantined[at.job]
+		return !d.wants(at) || d.isServed(at) || r == nil || r.agent.host != h.host || d.quarantined[at.job]
 	})
 	for _, wr := range d.Writes {
 		switch m := wr.Record.(type) {
@@ -29,9 +30,9 @@ func (d *decision) checkStops() {
 			if cause.isVoluntary() {
 				d.checkVoluntaryStop(m, cause)
 			}
-		case *record.Hold:
-			if before, _ := d.previous[wr.Key].(*record.Hold); before.GetWaits() && !m.Waits {
-				d.checkNextMachine(m)
+		case *record.HeldMachine:
+			if queue := d.holdBefore(m.Host).Queue; queue != nil && d.hold(m.Host).Batch() == queue.BatchId {
+				d.checkNextMachine(m.Host, queue)
 			}
 		}
 	}
@@ -132,7 +133,7 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 		obstacle := f.obstacle(at)
 		// A per-agent job also pins the tasks of its earlier specs.
 		isPinned := spec.PerAgent || at.id == stopped.Agent && l.targetOf(l.job(stopped.Job)).PerAgent
-		if d.hold(at.host) != nil && !isPinned && f.ownVolumes() == nil {
+		if d.isBarred(at.host) && !isPinned && f.ownVolumes() == nil {
 			obstacle = "the machine is held"
 		}
 		if obstacle == "" {
@@ -144,7 +145,7 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 }
 
 // checkNextMachine checks that a batched drain counts a machine until its instances with volumes serve again.
-func (d *decision) checkNextMachine(next *record.Hold) {
+func (d *decision) checkNextMachine(next string, request *record.HoldRequest) {
 	recovering := map[string]bool{}
 	for at, h := range d.drained {
 		mayBeBroken := func(t *record.Task) bool {
@@ -154,13 +155,13 @@ func (d *decision) checkNextMachine(next *record.Hold) {
 		if !isProduction(at.job) && slices.ContainsFunc(d.live.slots[at], mayBeBroken) {
 			continue
 		}
-		if h.List == next.List && next.List != "" && !h.Decommission && h.Host != next.Host {
-			recovering[h.Host] = true
+		if h.Batch() == request.BatchId && h.Kind() != hold.Decommission && h.host != next {
+			recovering[h.host] = true
 		}
 	}
-	if len(recovering) >= max(int(next.Batch), 1) {
+	if len(recovering) >= int(request.BatchSize) {
 		d.c.fail("a batched drain waits for instances with volumes: it starts on %s, and those of %v do not serve",
-			next.Host, slices.Sorted(maps.Keys(recovering)))
+			next, slices.Sorted(maps.Keys(recovering)))
 	}
 }
 

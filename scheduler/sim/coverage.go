@@ -60,7 +60,7 @@ var coveragePoints = []string{
 	"history stands still", "finished record goes", "finished record left to history",
 	"reconciliation finds a task gone", "executor dies", "container cannot start", "executor runs another task",
 	"executor dies before it reports", "task finds a full disk",
-	"agent held by a user",
+	"agent held by a user", "holds overlap",
 	"instance leaves a drained machine", "machine drained", "rack lost", "instance preempted", "run preempted",
 	"unconfirmed endpoint", "task returns before its replacement",
 	"claimed agent shared", "large task overtaken", "task stops before its replacement starts",

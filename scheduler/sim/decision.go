@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -17,7 +18,7 @@ type knowledge struct {
 	offers  map[string]placement.Offer // by ID
 	claims  map[string]claim           // by agent
 	waiters map[string]*waiter         // by task
-	drained map[slot]*record.Hold      // instances with volumes that a drain has stopped, until they serve again
+	drained map[slot]*drain            // instances with volumes that a drain has stopped, until they serve again
 
 	displaced map[slot]*record.Task // stopped first, until the replacement is launched
 	hosts     map[string]string     // by agent: those that are listed, or have made an offer
@@ -28,7 +29,7 @@ type knowledge struct {
 
 func newKnowledge(s *state) *knowledge {
 	return &knowledge{s.clone(), map[string]placement.Agent{}, map[string]placement.Offer{}, map[string]claim{},
-		map[string]*waiter{}, map[slot]*record.Hold{}, map[slot]*record.Task{},
+		map[string]*waiter{}, map[slot]*drain{}, map[slot]*record.Task{},
 		map[string]string{}, map[string]bool{}, map[core.Preflight]bool{}}
 }
 
@@ -93,7 +94,7 @@ func (k *knowledge) offered(agent string) (sum placement.Amounts) {
 // isUsable reports whether an agent certainly takes new tasks.
 func (k *knowledge) isUsable(at site) bool {
 	a := k.agents[at.id]
-	return a.Active && a.Barred == placement.BarredNot && k.decoded[record.HoldKey(at.host)] == nil
+	return a.Active && a.Barred == placement.BarredNot && k.hold(at.host).Phase == hold.Active
 }
 
 // decision is one step of core, with the leader's knowledge after it.
@@ -161,6 +162,16 @@ func (d *decision) taskBefore(t *record.Task) *record.Task {
 		t, _ = m.(*record.Task)
 	}
 	return t
+}
+
+// holdBefore returns the state of a machine's holds before the step.
+func (d *decision) holdBefore(host string) hold.State {
+	return holdIn(func(key string) core.Record {
+		if m, written := d.previous[key]; written {
+			return m
+		}
+		return d.decoded[key]
+	}, host)
 }
 
 // sites returns the agents that the leader takes for registered.

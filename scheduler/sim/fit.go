@@ -328,7 +328,7 @@ func (f fit) nearObstacle(at site) string {
 		for _, r := range f.residents {
 			if r.specs != nil && matches(pattern, r.job) {
 				isNear = isNear || other.counts(r, at, attribute)
-				mayBeFirst = mayBeFirst && (f.hold(r.agent.host) != nil || !f.counts(r, site{agent: r.agent}, "host"))
+				mayBeFirst = mayBeFirst && (f.isBarred(r.agent.host) || !f.counts(r, site{agent: r.agent}, "host"))
 			}
 		}
 		if !isNear && !mayBeFirst {

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,46 +9,65 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// holdAgent freezes or drains a machine, or activates it.
+// holdAgent freezes, drains or decommissions machines or an area, or activates them. It often picks a machine that is
+// held already, so that holds overlap.
 func (u *users) holdAgent() {
 	w := u.w
 	if w.apparentLeader() == nil {
 		return
 	}
-	target := u.agentWithInstance()
-	hosts := []string{target.host}
-	if w.rng.IntN(2) == 0 {
-		if held := recordsOf[*record.Hold](w.journal.state); len(held) > 0 {
-			hosts[0] = cmp.Or(pick(w, held...).Host, target.host)
-		}
-		u.submit(core.ReleaseAgents{Hosts: hosts})
-		return
+	target, isActivation := u.agentWithInstance(), w.chance(2)
+	if held := u.heldAgents(); len(held) > 0 && (isActivation || w.chance(2)) {
+		target = pick(w, held...)
 	}
-	if w.rng.IntN(3) == 0 { // with the rest of its rack
-		for _, a := range w.agents {
-			if a != target && a.up && !a.unreachable && a.rack == target.rack {
-				hosts = append(hosts, a.host)
-			}
-		}
+	switch {
+	case !isActivation:
+		u.submitAudited(u.holdOp(target))
+	case w.chance(3):
+		u.submitAudited(core.ReleaseAgents{Areas: []string{pick(w, target.areas()...)}})
+	default:
+		u.submitAudited(core.ReleaseAgents{Hosts: []string{target.host}})
 	}
-	op := core.HoldAgents{Hosts: hosts, Drain: w.rng.IntN(3) > 0, Until: u.randomExpiry()}
-	if op.Drain && w.rng.IntN(2) == 0 {
+}
+
+// holdOp returns a random request that selects a machine.
+func (u *users) holdOp(target *agent) core.HoldAgents {
+	w := u.w
+	op := core.HoldAgents{Hosts: []string{target.host}, Drain: !w.chance(3), Decommission: w.chance(8)}
+	if !op.Decommission && w.chance(3) {
+		op.Until = w.now.Add(w.randDuration(pick(w, time.Minute, 20*time.Minute))).UnixMilli()
+	}
+	movesTasks := op.Drain || op.Decommission
+	if movesTasks && w.chance(2) {
 		op.DrainTimeout = w.randDuration(10 * time.Minute).Milliseconds()
 	}
-	switch w.rng.IntN(8) {
-	case 0, 3:
-		op.Batch, op.Drain = pick(w, 1, 1, 2), true
+	if movesTasks && w.chance(3) {
+		op.Batch = pick(w, 1, 1, 2)
 		for _, a := range w.agents[:min(3, len(w.agents))] {
-			if !slices.Contains(op.Hosts, a.host) {
+			op.Hosts = append(op.Hosts, a.host)
+		}
+	}
+	switch w.rng.IntN(8) {
+	case 0, 1:
+		op.Hosts, op.Areas = nil, []string{pick(w, target.areas()...)}
+	case 2:
+		op.Selection = core.SelectedByCondition
+	case 3:
+		for _, a := range w.agents {
+			if a.up && !a.unreachable && a.rack == target.rack {
 				op.Hosts = append(op.Hosts, a.host)
 			}
 		}
-	case 1:
-		op.Decommission, op.Until = true, 0
-	case 2:
-		op.Hosts, op.Areas = nil, []string{"rack=" + target.rack}
 	}
-	u.submit(op)
+	return op
+}
+
+// areas returns the areas that an agent is in.
+func (a *agent) areas() []string { return []string{"rack=" + a.rack, "zone=" + a.zone} }
+
+func (u *users) heldAgents() []*agent {
+	isActive := func(a *agent) bool { return !u.w.journal.hold(a.host).IsHeldByUser() }
+	return slices.DeleteFunc(slices.Clone(u.w.agents), isActive)
 }
 
 // agentWithInstance picks an agent where an instance serves, or any if there is none.
@@ -70,17 +87,19 @@ func (u *users) agentWithInstance() *agent {
 	return serving[w.rng.IntN(len(serving))]
 }
 
-// activateAll releases all holds, so that the whole capacity is available.
+// activateAll activates all that is held, so that the whole capacity is available after a few calls.
 func (u *users) activateAll() {
-	for i := range 4 {
-		if area := fmt.Sprint("rack=r", i); u.w.journal.decoded[record.AreaHoldKey(area)] != nil {
-			u.submit(core.ReleaseAgents{Areas: []string{area}})
+	var areas []string
+	for _, r := range recordsOf[*record.HoldRequest](u.w.journal.state) {
+		if r.Area != "" {
+			areas = append(areas, r.Area)
 		}
 	}
-	for _, a := range u.w.agents {
-		if u.w.journal.decoded[record.HoldKey(a.host)] != nil {
-			u.submit(core.ReleaseAgents{Hosts: []string{a.host}})
-		}
+	if len(areas) > 0 {
+		u.submitAudited(core.ReleaseAgents{Areas: areas})
+	}
+	for _, a := range u.heldAgents() {
+		u.submitAudited(core.ReleaseAgents{Hosts: []string{a.host}})
 	}
 }
 
@@ -179,26 +198,4 @@ func (c *checks) observeExecutors(j *record.Job) {
 			c.deploys.lastOnAgent[s] = r.Deploy
 		}
 	}
-}
-
-// holdWritten records a newly drained machine for checkDrained.
-func (c *checks) holdWritten(before, after *record.Hold) {
-	c.w.cover("agent held by a user")
-	if after.DrainedAt == 0 || before.GetDrainedAt() == after.DrainedAt {
-		return
-	}
-	c.w.cover("machine drained")
-	c.holds = append(c.holds, after)
-}
-
-// checkDrained checks that the machines that this entry releases have no tasks.
-func (c *checks) checkDrained() {
-	for _, h := range c.holds {
-		for _, key := range slices.Sorted(maps.Keys(c.w.journal.live.byKey)) {
-			if t := c.w.journal.live.byKey[key]; t.Host == h.Host && !c.w.journal.hasEndedInQuarantine(t) {
-				c.fail("a drained machine has no tasks: %s may be switched off, and has %s", h.Host, describe(t))
-			}
-		}
-	}
-	c.holds = c.holds[:0]
 }

@@ -138,7 +138,7 @@ func (j *journal) traceState() {
 			j.w.trace("%s: of deploy %d, %v, step %d, back %d, progress %v, paused %v, keeps until %v",
 				key, m.Deploy, m.Phase, m.Step, m.Back,
 				millis(m.ProgressAt), m.IsPaused(), millis(m.KeepUntil))
-		case *record.Volume, *record.Hold, *record.Quarantine, *record.Stop:
+		case *record.Volume, *record.HoldRequest, *record.HeldMachine, *record.Quarantine, *record.Stop:
 			j.w.trace("%s: %v", key, m)
 		case *record.Group:
 			j.w.trace("%s: %v %s, %v", key, m.State, m.Reason, m.Members)

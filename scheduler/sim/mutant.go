@@ -62,6 +62,8 @@ const (
 
 	MutantForgetApart       Mutant = "apart is forgotten after a failover"
 	MutantForgetConstraints Mutant = "constraints are forgotten after a failover"
+
+	MutantActivateArea Mutant = "the activation of an area ends its machines' own holds"
 )
 
 // mutantState is the additional state of a mutant.
@@ -102,6 +104,11 @@ func (b *mutantState) mutateInputs(s *schedulerProcess, events []core.Input) []c
 			if list, ok := e.(core.Agents); ok {
 				events[i] = core.Agents{Agents: list.Agents}
 			}
+		}
+	case MutantActivateArea:
+		events = slices.Clone(events)
+		for i, e := range events {
+			events[i] = activateMembers(s.w, e)
 		}
 	case MutantCronEarly:
 		return slices.DeleteFunc(slices.Clone(events), func(e core.Input) bool {

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -193,4 +194,20 @@ func (b *mutantState) retryBlindly(s *schedulerProcess) bool {
 	a.entry.merge(a.readys)
 	s.applyVerdict(s.w.journal.append(a.entry))
 	return true
+}
+
+// activateMembers adds the machines of an area to its activation.
+func activateMembers(w *world, in core.Input) core.Input {
+	r, _ := in.(core.Request)
+	op, isActivation := r.Op.(core.ReleaseAgents)
+	if !isActivation || len(op.Areas) == 0 {
+		return in
+	}
+	for _, a := range w.agents {
+		if slices.Contains(a.areas(), op.Areas[0]) {
+			op.Hosts = append(op.Hosts, a.host)
+		}
+	}
+	r.Op = op
+	return r
 }

@@ -68,6 +68,7 @@ var mutantCases = []mutantCase{
 	{MutantForgetApart, 9, "services volumes apart scheduler-faults lulls", "placement rules hold for a volume"},
 	{MutantForgetConstraints, 35, "services constraints stop-first scheduler-faults lulls",
 		"without a possible replacement"},
+	{MutantActivateArea, 1, "services batches holds lulls", "a held machine gets no task"},
 	{MutantForgetChildRuns, 1, workflows, "each task of an interval succeeds at most once"},
 	{MutantForgetNeeds, 1, workflows, "no task starts before what it needs"},
 	{MutantNoReason, 1, workflows, "every run ends with a reason"},

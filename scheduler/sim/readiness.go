@@ -77,8 +77,7 @@ func (d *decision) isUnprompted(t *record.Task) bool {
 	spec := d.layout().specOf(t)
 	isMarked := d.taskBefore(t).Replace ||
 		d.hasEvent("task.restart_asked", func(e *record.Event) bool { return e.Task == t.Id })
-	drain := d.hold(t.Host)
 	return d.wants(slotOf(t)) && !d.wasUnwanted(t) && !d.isServed(slotOf(t)) && !spec.PerAgent &&
 		d.rollout(t.Job) == nil && d.previous[record.RolloutKey(t.Job)] == nil &&
-		(!isMarked || drain.GetDrain() && !drain.Waits)
+		(!isMarked || d.hold(t.Host).MovesTasks())
 }

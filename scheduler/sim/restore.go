@@ -145,6 +145,7 @@ func (j *journal) restore(b backup) {
 func (c *checks) resetAfterRestore() {
 	c.runs, c.removed, c.userChanged = map[string][]string{}, map[string]bool{}, map[string]bool{}
 	c.crons, c.deploys, c.workflows = newCronChecks(), newDeployChecks(), newWorkflowChecks()
+	c.holds = newHoldChecks()
 	removed, unavailable := c.events.removed, c.events.unavailable // these belong to the master
 	c.events = newEventChecks()
 	c.events.removed, c.events.unavailable = removed, unavailable

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -89,14 +90,21 @@ func (s *state) runs() []*record.Run       { return recordsOf[*record.Run](s) }
 func (s *state) task(id string) *record.Task { return s.taskRecords[record.TaskKey(id)] }
 func (s *state) job(key string) *record.Job  { return s.jobRecords[record.JobKey(key)] }
 
-// hold returns the hold that is in effect on a machine, or nil.
-func (s *state) hold(host string) *record.Hold {
-	h, _ := s.decoded[record.HoldKey(host)].(*record.Hold)
-	if h.GetWaits() {
-		return h.Suspended // a freeze lasts while the drain waits for its turn
-	}
-	return h
+// hold returns the state that a machine's holds give it. holdChecks verifies that independently.
+func (s *state) hold(host string) hold.State {
+	return holdIn(func(key string) core.Record { return s.decoded[key] }, host)
 }
+
+func holdIn(records func(key string) core.Record, host string) hold.State {
+	m, _ := records(record.HeldMachineKey(host)).(*record.HeldMachine)
+	return hold.Effective(m, func(key string) *record.HoldRequest {
+		r, _ := records(key).(*record.HoldRequest)
+		return r
+	})
+}
+
+// isBarred reports whether a hold keeps new tasks off a machine.
+func (s *state) isBarred(host string) bool { return s.hold(host).Bar != nil }
 
 // wants reports whether an instance of a service should have a task.
 func (s *state) wants(at slot) bool {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -50,7 +51,7 @@ func (d *decision) causeOf(t *record.Task) stopCause {
 		return stopByPreemption
 	case slices.ContainsFunc(d.inputs, isKill), d.hasEvent("volume.abandoned", isAbout):
 		return stopByUser
-	case drain.GetDeadline() != 0 && drain.Deadline <= d.now:
+	case drain != nil && drain.Deadline != 0 && drain.Deadline <= d.now:
 		return stopAtDeadline
 	case !d.leavesGap(t):
 		return stopWithoutGap
@@ -127,16 +128,21 @@ func (d *decision) wasUnwanted(t *record.Task) bool {
 		})
 }
 
+// drain is the state of a machine whose tasks are moved.
+type drain struct {
+	host string
+	hold.State
+}
+
 // drainOf returns the drain that a machine has had at some point of the step, or nil.
-func (d *decision) drainOf(host string) *record.Hold {
-	before, _ := d.previous[record.HoldKey(host)].(*record.Hold)
-	switch {
-	case d.hold(host).GetDrain():
-		return d.hold(host)
-	case before.GetDrain() && !before.Waits:
-		return before
-	case d.hasEvent("agent.draining", func(e *record.Event) bool { return e.Host == host }):
-		return &record.Hold{Host: host}
+func (d *decision) drainOf(host string) *drain {
+	for _, s := range []hold.State{d.hold(host), d.holdBefore(host)} {
+		if s.MovesTasks() {
+			return &drain{host, s}
+		}
+	}
+	if d.hasEvent("agent.draining", func(e *record.Event) bool { return e.Host == host }) {
+		return &drain{host: host}
 	}
 	return nil
 }

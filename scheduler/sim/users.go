@@ -135,10 +135,16 @@ func expand(spec *api.Spec) *admit.Job {
 }
 
 // submit sends a new request with a unique idempotency key.
-func (u *users) submit(op core.Op) {
+func (u *users) submit(op core.Op) { u.submitAs(core.By{}, op) }
+
+// submitAudited is like submit, but the request gets an event in the audit log when it takes effect.
+func (u *users) submitAudited(op core.Op) { u.submitAs(core.By{Operation: "simulated"}, op) }
+
+func (u *users) submitAs(by core.By, op core.Op) {
 	u.seq++
 	name := fmt.Sprintf("request-%d", u.seq)
 	u.send(&request{
-		name: name, Request: core.Request{ID: uint64(u.seq), Actor: name, IdempotencyKey: name, Digest: name, Op: op},
+		name:    name,
+		Request: core.Request{ID: uint64(u.seq), Actor: name, By: by, IdempotencyKey: name, Digest: name, Op: op},
 	})
 }

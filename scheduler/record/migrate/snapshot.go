@@ -29,6 +29,7 @@ type snapshot struct {
 	children     map[string][]*record.Run           // by the key of their workflow's run
 	parameters   map[string]*record.SharedParameters
 	ofRunGroups  map[string]bool // keys of the records of run groups and their unrepaired runs
+	holds        oldHolds
 
 	changes []Change
 }
@@ -55,7 +56,7 @@ type deploy struct {
 func newSnapshot(cluster *record.Cluster, records iter.Seq2[string, record.Message], now int64) *snapshot {
 	s := &snapshot{now: now, cluster: cluster, jobs: map[string]*job{}, replies: map[string]*record.IdempotentReply{},
 		children: map[string][]*record.Run{}, parameters: map[string]*record.SharedParameters{},
-		ofRunGroups: map[string]bool{}, dedications: map[string]bool{}}
+		ofRunGroups: map[string]bool{}, holds: newOldHolds(), dedications: map[string]bool{}}
 	for key, m := range records {
 		s.add(key, m)
 	}
@@ -71,6 +72,7 @@ func (s *snapshot) add(key string, m record.Message) {
 	if owned, ok := m.(interface{ GetJob() string }); ok {
 		j = s.job(owned.GetJob())
 	}
+	s.holds.add(key, m)
 	switch m := m.(type) {
 	case *record.Leader:
 		s.leader = m

@@ -34,6 +34,7 @@ func State(cluster *record.Cluster, records iter.Seq2[string, record.Message], n
 	}
 	s := newSnapshot(cluster, records, now)
 	s.dropLeftovers()
+	s.splitHolds()
 	s.admitEarlierJobs()
 	for _, key := range slices.Sorted(maps.Keys(s.jobs)) {
 		j := s.jobs[key]

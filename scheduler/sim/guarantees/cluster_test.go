@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/devcluster/model"
-	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 )
 
 const (
@@ -47,8 +47,8 @@ type agent struct {
 	// isPartitioned means that it is lost, but its processes run. heldBack has what they tell it once it is back.
 	isPartitioned bool
 	heldBack      []func()
-	hold          *record.Hold // may be nil
-	isTaken       bool         // by a production job, which preempts the service
+	hold          hold.State
+	isTaken       bool // by a production job, which preempts the service
 }
 
 func (a *agent) isUsable() bool { return !a.isLost && !a.isDrained && !a.isTaken }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -40,26 +41,32 @@ func (w *world) servingHosts() (hosts []string) {
 }
 
 // observeHold follows the drains that begin by themselves, and checks their ends.
-func (w *world) observeHold(hold *record.Hold) {
-	a := w.agent(hold.Host)
-	a.hold = hold
-	a.isDrained = hold.Drain && !hold.Waits
-	isInTurn := func(o *agent) bool { return o.isDrained && o.hold.GetList() == hold.List }
-	if hold.Batch > 0 && count(w.agents, isInTurn) > int(hold.Batch) {
+func (w *world) observeHold(m *record.HeldMachine) {
+	a := w.agent(m.Host)
+	a.hold = hold.Effective(m, func(key string) *record.HoldRequest {
+		r, _ := w.journal[key].(*record.HoldRequest)
+		return r
+	})
+	a.isDrained = a.hold.MovesTasks()
+	batch := a.hold.Lead
+	isInTurn := func(o *agent) bool { return o.isDrained && slices.Contains(o.hold.Batches, batch.BatchId) }
+	if batch.GetBatchSize() > 0 && count(w.agents, isInTurn) > int(batch.BatchSize) {
 		w.fail(violation{3, "a drain takes more machines than its batch"})
 	}
 	runsThere := func(t *task) bool { return t.agent == a && t.hasProcess() && !a.isPartitioned }
-	if hold.DrainedAt != 0 && slices.ContainsFunc(w.tasks, runsThere) {
+	if m.DrainedAt != 0 && slices.ContainsFunc(w.tasks, runsThere) {
 		w.fail(violation{3, "a machine counts as drained while a task runs there"})
 	}
 }
 
+func (a *agent) isHeld() bool { return a.hold.Phase != hold.Active }
+
 func (w *world) isOverdue(a *agent) bool {
-	return a.hold.GetDeadline() != 0 && w.now.UnixMilli() >= a.hold.Deadline
+	return a.hold.Deadline != 0 && w.now.UnixMilli() >= a.hold.Deadline
 }
 
 func (w *world) stalledDrain() *violation {
-	isWaiting := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.hold.GetWaits() })
+	isWaiting := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.hold.Phase == hold.Waiting })
 	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
 	if isWaiting && !isDraining && w.instancesWith((*task).isAvailable) == w.size() {
 		return &violation{3, "a drain in batches does not begin"}
@@ -67,7 +74,7 @@ func (w *world) stalledDrain() *violation {
 	for _, a := range w.agents {
 		isInUse := slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a })
 		mayBeNeeded := w.isReserved(a) && w.instancesWith((*task).isAvailable) < max(w.minAvailable(), 1)
-		if a.isDrained && a.hold.GetDrainedAt() == 0 && !a.isLost && !isInUse && !mayBeNeeded {
+		if a.isDrained && a.hold.DrainedAt == 0 && !a.isLost && !isInUse && !mayBeNeeded {
 			return &violation{3, "the drain of an empty machine does not end"}
 		}
 	}
@@ -78,9 +85,9 @@ func (w *world) endDrains() {
 	w.deliver()
 	var hosts []string
 	for _, a := range w.agents {
-		if a.hold != nil {
+		if a.isHeld() {
 			hosts = append(hosts, a.host)
-			a.hold, a.isDrained = nil, false
+			a.hold, a.isDrained = hold.State{}, false
 		}
 	}
 	if hosts != nil {

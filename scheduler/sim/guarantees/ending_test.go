@@ -63,7 +63,7 @@ func (w *world) ensureSpareInstance() {
 // repairCluster returns all agents to the service, and adds those that it lacks for a deploy.
 func (w *world) repairCluster() {
 	needed := w.agentsToDeploy(max(w.size(), w.file.instances))
-	needsRepair := func(a *agent) bool { return !a.isUsable() || a.hold != nil }
+	needsRepair := func(a *agent) bool { return !a.isUsable() || a.isHeld() }
 	if len(w.agents) >= needed && !slices.ContainsFunc(w.agents, needsRepair) {
 		return
 	}

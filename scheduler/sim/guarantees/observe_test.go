@@ -24,8 +24,8 @@ func (w *world) observe(writes []core.Write) {
 		if j, ok := write.Record.(*record.Job); ok && j.Key == serviceKey {
 			w.observeJob(j)
 		}
-		if hold, ok := write.Record.(*record.Hold); ok && w.batch == nil {
-			w.observeHold(hold)
+		if m, ok := write.Record.(*record.HeldMachine); ok && w.batch == nil {
+			w.observeHold(m)
 		}
 		if d, ok := write.Record.(*record.Deploy); ok && d.Job == serviceKey {
 			w.observeDeploy(d)

@@ -73,7 +73,7 @@ func partition(w *world, t *task) {
 // cutOffMaster separates the master from all agents for longer than a deadline. They return one by one.
 func cutOffMaster(w *world, _ *task) {
 	agents := slices.DeleteFunc(slices.Clone(w.agents), func(a *agent) bool { return a.isLost })
-	isMassOutage := count(agents, func(a *agent) bool { return a.hold == nil }) > 1
+	isMassOutage := count(agents, func(a *agent) bool { return !a.isHeld() }) > 1
 	for _, a := range agents {
 		w.disconnect(a)
 	}
@@ -174,7 +174,7 @@ func (w *world) checkPresumedLost() {
 
 // isSpared reports whether giving up an unreachable task could cost an endpoint, and gain nothing.
 func (w *world) isSpared(t *task) bool {
-	return t.servedUntilCutOff && (w.isExclusive(t) || t.agent.hold != nil) && w.mayBeMassOutage()
+	return t.servedUntilCutOff && (w.isExclusive(t) || t.agent.isHeld()) && w.mayBeMassOutage()
 }
 
 func (w *world) hasJustReturned(a *agent) bool { return w.since(a.repairedAt) <= returnWait+quietTime }

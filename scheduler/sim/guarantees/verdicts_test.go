@@ -121,7 +121,7 @@ func (w *world) isObstructed() bool {
 	if phase := w.rollout.GetPhase(); phase == atGate || phase == migrating || !w.isHealthy(w.target()) {
 		return true
 	}
-	isEvicted := func(a *agent) bool { return w.service.hasVolumes && w.isReserved(a) && a.hold.GetDrainedAt() != 0 }
+	isEvicted := func(a *agent) bool { return w.service.hasVolumes && w.isReserved(a) && a.hold.DrainedAt != 0 }
 	isWithheld := func(a *agent) bool { return a.isTaken || a.isDrained && !isEvicted(a) }
 	isUpdated := func(t *task) bool { return t.isAvailable() && t.version == w.target() }
 	holdsUp := func(t *task) bool { return w.awaitsAgent(t) && !w.hasTask(t.Instance, isUpdated) }

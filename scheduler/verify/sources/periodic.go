@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/probe"
 	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -126,15 +127,15 @@ func isAboutAccess(loss probe.Outcome) bool { return loss == probe.Denied || los
 func (s *scanner) checkMaintenance(v *engine.View) {
 	planned := map[string]bool{}
 	var added []string
-	v.Holds(func(h *record.Hold) bool {
-		if h.Planned {
-			planned[h.Host] = true
+	for host, state := range v.Holds {
+		if state.Kind() != hold.Maintenance {
+			continue
 		}
-		if h.Planned && !s.maintenance[h.Host] {
-			added = append(added, h.Host)
+		planned[host] = true
+		if !s.maintenance[host] {
+			added = append(added, host)
 		}
-		return true
-	})
+	}
 	s.maintenance = planned
 	if len(added) > 0 {
 		s.requestJobs(v, JobsOn(v, added))
