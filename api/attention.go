@@ -97,6 +97,8 @@ const (
 	AttentionIdentityFailing AttentionReason = "identity_failing"
 	// several jobs fail on an agent far more often than elsewhere, so it is a last resort
 	AttentionAgentSuspect AttentionReason = "agent_suspect"
+	// Mesos refuses roles that `mesos.roles` lists, or that tasks or volumes use
+	AttentionRolesRefused AttentionReason = "roles_refused"
 	// other machines reach the API over plain HTTP, and no setting allows that
 	AttentionPlainHTTP AttentionReason = "plain_http"
 	// the journal in ZooKeeper is open to everyone, and no setting allows that

@@ -37,7 +37,7 @@ type UndedicateRequest struct {
 	Agents []string `json:"agents"` // host names, IDs or attribute=value, as they were dedicated
 }
 
-// Intruder is a task on a dedicated agent that could not start there now. It keeps running.
+// Intruder is a task on a dedicated agent that the dedication does not allow. It keeps running.
 type Intruder struct {
 	Task     string `json:"task"`               // its ID
 	Job      string `json:"job"`                // as team/stage/name

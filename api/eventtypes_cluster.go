@@ -22,10 +22,12 @@ var agentEvents = kindTable{
 			example: exampleHold("new kernel"),
 		},
 		{
-			name:    "drained",
-			doc:     "The last task has left a drained machine, which can be switched off now.",
-			always:  "actor",
-			example: exampleHold("new kernel"),
+			name: "drained",
+			doc: "Perigee's last task has left a drained machine. It can be switched off now, unless `reason` says " +
+				"what other frameworks have there.",
+			always:    "actor",
+			sometimes: "reason",
+			example:   exampleHold("new kernel"),
 		},
 		{name: "activated", doc: "The machine gets new tasks again.", example: exampleHold("its time is over")},
 		{name: "lost",

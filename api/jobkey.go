@@ -58,6 +58,15 @@ func CheckJobPattern(pattern string) error {
 		strict.Shorten(pattern), strict.Shorten(example))
 }
 
+// CheckJobRule is CheckJobPattern for the pattern of a stored rule. A malformed one would match nothing, and so turn
+// the rule off.
+func CheckJobRule(pattern string) error {
+	if _, err := path.Match(pattern, ""); err != nil {
+		return fmt.Errorf("%q is not a job pattern: a [ or \\ in it is not complete", strict.Shorten(pattern))
+	}
+	return CheckJobPattern(pattern)
+}
+
 // MatchesJob reports whether a valid pattern selects a job, or the job that it is a part of: see PartKey.
 func MatchesJob(pattern, job string) bool {
 	for {

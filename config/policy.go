@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"math"
-	"path"
 	"strconv"
 	"strings"
 
@@ -70,7 +69,7 @@ func parseUserRules(setting string) (rules []UserRule, err error) {
 		if !ok {
 			return nil, fmt.Errorf("%q does not say which user is for which jobs: write it as shop/prod/*=shop", text)
 		}
-		if err := checkJobPattern(jobs); err != nil {
+		if err := api.CheckJobRule(jobs); err != nil {
 			return nil, err
 		}
 		rule := UserRule{Jobs: jobs, Users: strings.Split(users, "+")}
@@ -99,7 +98,7 @@ func SourceRules(setting string) (rules []SourceRule, err error) {
 	for _, text := range strict.Split(setting) {
 		rule, source := SourceRule{Jobs: "*/*/*"}, text
 		if jobs, rest, ok := strings.Cut(text, "="); ok {
-			if err := checkJobPattern(jobs); err != nil {
+			if err := api.CheckJobRule(jobs); err != nil {
 				return nil, err
 			}
 			rule.Jobs, source = jobs, rest
@@ -131,14 +130,6 @@ func (j Jobs) BucketGrants() (grants s3uri.Grants, err error) {
 		grants = append(grants, grant)
 	}
 	return grants, nil
-}
-
-// checkJobPattern also rejects a malformed pattern, which would match nothing and so turn a rule off.
-func checkJobPattern(pattern string) error {
-	if _, err := path.Match(pattern, ""); err != nil {
-		return fmt.Errorf("%q is not a job pattern: a [ or \\ in it is not complete", pattern)
-	}
-	return api.CheckJobPattern(pattern)
 }
 
 func (c *checker) checkJobs(j Jobs) {

@@ -24,7 +24,7 @@ func (m Mesos) RoleGrants() (grants []RoleGrant, err error) {
 				"edge/prod/*=slave_public", text)
 		}
 		grant := RoleGrant{Jobs: strings.TrimSpace(jobs), Role: strings.TrimSpace(role)}
-		if err := checkJobPattern(grant.Jobs); err != nil {
+		if err := api.CheckJobRule(grant.Jobs); err != nil {
 			return nil, err
 		}
 		if err := api.CheckMesosRole(grant.Role); err != nil {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
@@ -28,7 +29,7 @@ func (s Signatures) KeyFiles() (all []SignatureKey, err error) {
 			return nil, fmt.Errorf(
 				"%q does not say which key is for which jobs: write it as */prod/*=/etc/perigee/release.pub", text)
 		}
-		if err := checkJobPattern(jobs); err != nil {
+		if err := api.CheckJobRule(jobs); err != nil {
 			return nil, err
 		}
 		all = append(all, SignatureKey{jobs, file})
@@ -43,7 +44,7 @@ func (c *checker) checkSignatures(s Signatures) {
 	_, err := s.KeyFiles()
 	c.require(err == nil, "signatures.keys", "%v", err)
 	for _, pattern := range s.RequiredFor() {
-		err := checkJobPattern(pattern)
+		err := api.CheckJobRule(pattern)
 		c.require(err == nil, "signatures.required", "%v", err)
 	}
 	c.require(s.Keys != "" || s.Required == "", "signatures.keys",

@@ -318,7 +318,7 @@ func (c *Client) ActivateAgents(ctx context.Context, r api.AgentsRequest, o Writ
 }
 
 func (c *Client) changeAgents(
-	ctx context.Context, action string, r api.AgentsRequest, o WriteOptions,
+	ctx context.Context, action string, r any, o WriteOptions,
 ) (*api.AgentsChanged, error) {
 	body, err := encode(r)
 	if err != nil {

@@ -19,10 +19,11 @@ type holdIndex struct {
 	areas    map[string][]*holdRequest // by area, oldest first
 	batches  map[string]*drainBatch    // by ID
 
-	unsettled map[string]*hostHold // machines whose holds have changed since their states were applied, by host
-	draining  map[string]*hostHold // those in the phase Draining, by host
-	expiryDue int64                // no hold expires before then, in step time; 0 if none does
-	endedAt   int64                // when the last hold or drain of a machine ended, Unix ms
+	unsettled  map[string]*hostHold // machines whose holds have changed since their states were applied, by host
+	draining   map[string]*hostHold // those in the phase Draining, by host
+	expiryDue  int64                // no hold expires before then, in step time; 0 if none does
+	awaitsList bool                 // some drain ends with the next list of agents
+	endedAt    int64                // when the last hold or drain of a machine ended, Unix ms
 }
 
 func newHoldIndex() holdIndex {
@@ -42,6 +43,7 @@ type hostHold struct {
 	state     hold.State // as last applied
 	endReason string     // for the event, if the last change of its holds makes it active
 	remaining []*task    // tasks to drain, some of which may have ended
+	vacatedAt int64      // when the last of them had left, while the drain waits for a list of agents; Unix ms
 }
 
 // settle applies the changes of holds, and continues the batches.
@@ -115,10 +117,6 @@ func (h *holds) resetProgress(m *hostHold, next hold.State, beginsDrain bool) {
 // announce emits the event of a state that keeps new tasks off, and ends the executors that wait for such tasks.
 func (h *holds) announce(m *hostHold, event string) {
 	h.offers.dismiss(h.placer.DismissOn(m.rec.Host))
-	h.emitHold(m, event)
-}
-
-func (h *holds) emitHold(m *hostHold, event string) {
 	lead := m.state.Lead
 	h.emit(&record.Event{Type: event, Agent: m.state.Agent, Host: m.rec.Host, Actor: lead.By, Message: lead.Reason})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/hold"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A drain marks all service instances on its machine for replacement. Service reconciliation does the rest:
@@ -33,7 +34,7 @@ func (h *holds) markDraining(m *hostHold) {
 	if m.state.Phase != hold.Draining {
 		return
 	}
-	m.remaining = nil
+	m.remaining, m.vacatedAt = nil, 0
 	for _, hosted := range h.placer.TasksOn(m.rec.Host) {
 		t := hosted.(*task)
 		t.draining = true
@@ -78,11 +79,10 @@ func (h *holds) drain(m *hostHold) {
 	stage := h.stageOf(m, isEvicted)
 	h.placer.SetDrainStage(m.rec.Host, stage)
 	if len(m.remaining) == 0 && stage == placement.Evacuated {
-		h.edit(m).DrainedAt = h.now
-		h.reindex(m)
-		h.emitHold(m, "agent.drained")
+		h.finishDrain(m)
 		return
 	}
+	m.vacatedAt = 0
 	defer h.trace.set(h.trace.current)
 	for _, t := range m.remaining {
 		h.trace.task(t, Reconciling)
@@ -106,6 +106,33 @@ func (h *holds) drain(m *hostHold) {
 			h.touch(t.job)
 		}
 	}
+}
+
+// maxNeighborWait is how long the end of a drain waits for a list of agents, in ms.
+const maxNeighborWait = 60_000
+
+// finishDrain records that Perigee's tasks have left a machine. Somebody may switch it off next, so it first waits for
+// a list of agents that shows what other frameworks have there now.
+func (h *holds) finishDrain(m *hostHold) {
+	if m.vacatedAt == 0 {
+		m.vacatedAt = h.now
+	}
+	host := m.rec.Host
+	isListed := h.listing.asOf != 0 && h.placer.IsRegistered(h.placer.AgentOn(host))
+	isOutdated := isListed && h.listing.asOf < m.vacatedAt
+	if isOutdated && h.now < m.vacatedAt+maxNeighborWait {
+		h.requestList()
+		h.awaitsList = true
+		return
+	}
+	neighbors := h.placer.NeighborsOn(host)
+	neighbors.IsPartial = neighbors.IsPartial || isOutdated
+	h.edit(m).DrainedAt = h.now
+	h.reindex(m)
+	m.vacatedAt = 0
+	lead := m.state.Lead
+	h.emit(&record.Event{Type: "agent.drained", Agent: m.state.Agent, Host: host, Actor: lead.By, Message: lead.Reason,
+		Reason: neighbors.Remains()})
 }
 
 // addRestarted adds the pinned tasks that have been launched on a machine since its drain began.

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
 func TestDrain_ItsDeadlineLimitsHooks(t *testing.T) {
@@ -103,4 +104,32 @@ func TestActivate_ExemptsADrainedMachineFromTheFreezeOfItsRack(t *testing.T) {
 	c.run(1)
 	require.Empty(t, c.core.placer.HoldReason("a0"))
 	require.Equal(t, "frozen by ann", c.core.placer.HoldReason("a1"))
+}
+
+func TestDrain_SaysWhatOtherFrameworksHaveThereNow(t *testing.T) {
+	executor := placement.Amounts{CPUs: 10, Memory: 32_000}
+	for want, arrive := range map[string]func(*sharedMachine){
+		"": func(m *sharedMachine) { m.inOurRole = executor }, // one of ours, which has yet to exit
+		"other frameworks have tasks that use 3 CPUs there": func(m *sharedMachine) { m.neighbors.Used.CPUs = 3000 },
+		"other frameworks have tasks that use 2 CPUs there": func(m *sharedMachine) { m.inOurRole.CPUs = 2000 },
+		"other frameworks have 1 persistent volume there":   func(m *sharedMachine) { m.neighbors.Volumes = 1 },
+	} {
+		c := newSharedCluster(t)
+		m := c.join("shared", 8, 0)
+		c.serve("shop/prod/web", 1, 1, "")
+		c.join("other", 8, 0)
+		c.run(1)
+		arrive(m) // after the last list
+		var remains []string
+		c.seen = func(r Ready) {
+			for _, e := range r.Events {
+				if e.Type == "agent.drained" {
+					remains = append(remains, e.Reason)
+				}
+			}
+		}
+		c.submit(HoldAgents{Hosts: []string{"shared"}, Drain: true})
+		c.run(30)
+		require.Equal(t, []string{want}, remains)
+	}
 }

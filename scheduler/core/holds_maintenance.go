@@ -33,6 +33,10 @@ func (h *holds) handleAgentList() {
 		}
 	}
 	h.settle()
+	if h.awaitsList {
+		h.awaitsList = false
+		h.armHoldTimer(h.now)
+	}
 }
 
 // applyMaintenance gives a machine a hold for its maintenance while that is near. The caller must settle.

@@ -29,7 +29,7 @@ const (
 	Frozen                // it gets no new tasks
 	Waiting               // for its turn in a batch: its tasks stay, and it gets new ones only as a last resort
 	Draining              // its tasks are leaving
-	Drained               // it is empty
+	Drained               // Perigee's tasks have left
 )
 
 // State is the effective state of a machine. The zero value is that of an active one. Times are in Unix ms.
