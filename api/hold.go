@@ -11,7 +11,7 @@ type AgentHold struct {
 	At       time.Time  `json:"at"`                 // when the hold began
 	Until    *time.Time `json:"until,omitempty"`    // when the hold expires; absent when it does not
 	Deadline *time.Time `json:"deadline,omitempty"` // when the remaining tasks are stopped
-	// When the last task left a drained machine; from then on it may be switched off.
+	// When Perigee's last task left a drained machine. Before you switch it off, see the agent's `others`.
 	DrainedAt *time.Time `json:"drained_at,omitempty"`
 	// Area that the hold was requested for, such as rack=r1. A freeze or drain includes machines that join later.
 	Area string `json:"area,omitempty"`
