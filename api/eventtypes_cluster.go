@@ -5,7 +5,7 @@ var agentEvents = kindTable{
 	doc: "Mesos agents, as the master knows them. Each agent joins once and is lost once. The tasks of a lost agent " +
 		"become unreachable, and publish that themselves. When a new cluster first subscribes, every agent joins.",
 	always:    "agent host",
-	sometimes: "message",
+	sometimes: "reason message",
 	example:   EventData{Agent: exampleAgent, Host: "agent17.example.com"},
 	types: []typeRow{
 		{name: "joined", doc: "The agent is new, or back after it was lost."},
@@ -25,9 +25,8 @@ var agentEvents = kindTable{
 			name: "drained",
 			doc: "Perigee's last task has left a drained machine. It can be switched off now, unless `reason` says " +
 				"what other frameworks have there.",
-			always:    "actor",
-			sometimes: "reason",
-			example:   exampleHold("new kernel"),
+			always:  "actor",
+			example: exampleHold("new kernel"),
 		},
 		{name: "activated", doc: "The machine gets new tasks again.", example: exampleHold("its time is over")},
 		{name: "lost",
@@ -42,9 +41,8 @@ var clusterEvents = kindTable{
 	doc: "Holds on work in the whole cluster. `object` is the work: deploys, crons, bounces, " +
 		"or replacements of lost tasks. " +
 		"`actor` is the user who holds it, or `perigee`.",
-	always:    "object",
-	sometimes: "reason",
-	example:   EventData{Object: "deploys", Actor: "ann"},
+	always:  "object",
+	example: EventData{Object: "deploys", Actor: "ann"},
 	types: []typeRow{
 		{
 			name:    "held",
