@@ -85,7 +85,7 @@ func (w *world) printCall(call Call) {
 		w.printf("RECONCILE %s", strings.Join(ids, ", "))
 	default:
 		name := strings.ToUpper(strings.TrimPrefix(fmt.Sprintf("%T", call), "core."))
-		w.printf("%s %s", name, strings.Trim(fmt.Sprintf("%+v", call), "{}"))
+		w.printf("%s %s", name, strings.TrimSuffix(strings.Trim(fmt.Sprintf("%+v", call), "{}"), "Role:"))
 	}
 }
 

@@ -112,7 +112,7 @@ func TestRuns_InARowStartImmediately(t *testing.T) {
 	}
 	require.Equal(t, 1, c.started)
 	c.pass(holdIdle)
-	require.Zero(t, c.core.placer.NumOffering(), "offers are held without need")
+	require.Zero(t, c.core.placer.NumOffers(), "offers are held without need")
 }
 
 // When a fifth of the agents are gone at once, the runs that were there start again elsewhere, soon and without using a

@@ -43,7 +43,7 @@ func (p *Placer) syncNeighbors(a *agent, known *Agent) {
 	a.neighbors = known.Neighbors
 	a.neighbors.Volumes += p.foreignVolumes(known.Storage)
 	excess := known.Allocated.Above(a.used.Minus(a.volumeDisk))
-	isSettled := a.changedAt < p.listingSince && a.starts.inFlight == 0
+	isSettled := a.changedAt <= p.listingSince && a.starts.inFlight == 0
 	switch {
 	case p.isOnlyExecutors(excess):
 		excess = Amounts{}
