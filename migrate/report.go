@@ -41,6 +41,7 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 		}
 	}
 	b.WriteString(renderUserGrants(jobs))
+	b.WriteString(renderRoleGrants(jobs))
 	b.WriteString("\n## Files\n\n| Before | File | Missing, or to decide | Changed, or without effect |\n" +
 		"| --- | --- | --- | --- |\n")
 	for _, j := range jobs {

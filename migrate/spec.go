@@ -15,6 +15,17 @@ func Put[V any](m *map[string]V, key string, value V) {
 	(*m)[key] = value
 }
 
+// specs returns the job's spec, and those of its workflow's tasks.
+func (j *Job) specs() []*api.Spec {
+	all := []*api.Spec{j.Spec}
+	for _, task := range j.Spec.TaskNames() {
+		if part := j.Spec.Part(task); part != nil {
+			all = append(all, part)
+		}
+	}
+	return all
+}
+
 // Accepts reports whether one field of an incomplete spec, such as volumes[0].path, is valid for a service.
 func Accepts(s api.Spec, field string) bool {
 	s.Kind = api.KindService

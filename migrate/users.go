@@ -12,12 +12,8 @@ import (
 func renderUserGrants(jobs []*Job) string {
 	var grants []string
 	for _, j := range jobs {
-		specs := []*api.Spec{j.Spec}
-		for _, task := range j.Spec.TaskNames() {
-			specs = append(specs, j.Spec.Part(task))
-		}
-		for _, s := range specs {
-			if s != nil && s.User != "" && s.Image == "" && s.Kind != api.KindWorkflow {
+		for _, s := range j.specs() {
+			if s.User != "" && s.Image == "" && s.Kind != api.KindWorkflow {
 				grants = append(grants, api.UserGrant(s))
 			}
 		}

@@ -110,7 +110,9 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 	}
 	for _, j := range jobs {
 		j.verify(filepath.Join(dir, j.File))
+		j.reportRole()
 	}
+	reportDedications(jobs)
 	text, unresolved := renderReport(from, jobs)
 	return unresolved, os.WriteFile(filepath.Join(dir, reportFile), []byte(text), 0o644)
 }

@@ -25,9 +25,9 @@ func (t *translator) setPlacement() {
 			s.Constraints = append(s.Constraints,
 				formatConstraint(c.Name, c.Constraint.Value.Values, c.Constraint.Value.Negated))
 		}
-		if c.Name == "dedicated" {
-			t.AddNote(migrate.Decide, "dedicated", "the job runs only on these agents, but other jobs of Perigee run "+
-				"there, too, unless they have the constraint \"lacks dedicated\"")
+		if v := c.Constraint.Value; c.Name == api.DedicatedAttribute && v != nil && v.Negated {
+			t.AddNote(migrate.Decide, c.Name, "a negated constraint does not ask for dedicated agents, so the job "+
+				"runs on none of them: set `dedicated: true` to run only on those that admit it")
 		}
 	}
 	slices.Sort(s.Constraints) // Aurora's constraints are unordered

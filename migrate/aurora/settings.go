@@ -30,8 +30,7 @@ var settings = []setting{
 	{"constraints.*",
 		"taskConfig.constraints[].name " +
 			"taskConfig.constraints[].constraint.{value.negated,value.values,limit.limit}", migrate.Carried,
-		"`constraints`, or `limits` for `limit:N`. Other jobs need `lacks dedicated` to stay off dedicated agents",
-		""},
+		"`constraints`, or `limits` for `limit:N`. See also [dedicated agents](#dedicated-agents)", ""},
 	{"partition_policy.{reschedule,delay_secs}", "taskConfig.partitionPolicy.{reschedule,delaySecs}",
 		migrate.Carried, "`unreachable`: `never`, `replace_after`", ""},
 	{"sla_policy.{percentage,count}",

@@ -39,6 +39,7 @@ func (b *builder) translateApp(app value) {
 			b.addConstraint(r)
 		}
 	}
+	b.setRole(app.get("role"), app.get("acceptedResourceRoles"))
 	b.setBackoff(app.get("backoffSeconds"), app.get("backoffFactor"), app.get("maxLaunchDelaySeconds"))
 	b.setUpgrade(app.get("upgradeStrategy"))
 	b.setUnreachable(app.get("unreachableStrategy"))

@@ -24,6 +24,8 @@ type builder struct {
 	importer  *importer
 	ports     []port // in the order of Spec.Ports
 	portNames nameSet
+	// groupRole is the default of its role, if a group enforces one.
+	groupRole string
 	// secrets is the definition's map of secrets, to which variables and volumes refer.
 	secrets value
 	// origins has the definition's path of each literal variable, by its path in the job file.

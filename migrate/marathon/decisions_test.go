@@ -99,8 +99,8 @@ func TestDockerParameter_DisablesTheNetwork(t *testing.T) {
 func TestNotes_GiveAdviceThatWorks(t *testing.T) {
 	t.Parallel()
 	for want, fields := range map[string]string{
-		"stop it in Marathon first": `"labels": {"MARATHON_SINGLE_INSTANCE_APP": "true"}`,
-		"reserved for another role": `"acceptedResourceRoles": ["slave_public"]`,
+		"stop it in Marathon first":  `"labels": {"MARATHON_SINGLE_INSTANCE_APP": "true"}`,
+		"`mesos_role: slave_public`": `"acceptedResourceRoles": ["*", "slave_public"]`,
 		"`/` cannot be mounted": `"container": {"docker": {"image": "a"},
 			"volumes": [{"containerPath": "/rootfs", "hostPath": "/", "mode": "RO"}]}`,
 		"set `network: host`": `"container": {"docker": {"image": "a", "network": "BRIDGE",

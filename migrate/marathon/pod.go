@@ -40,6 +40,7 @@ func (b *builder) translatePod(pod value) {
 	b.addSidecars(pod, main)
 	b.addPodVolumes(pod.get("volumes"), containers)
 	b.setScheduling(pod.get("scheduling"))
+	b.setRole(pod.get("role"), pod.get("scheduling.placement.acceptedResourceRoles"))
 }
 
 // mainContainer returns the container that most likely serves: the first with a health check, or else with endpoints.

@@ -47,10 +47,8 @@ var (
 		unsupported("maxSize profileName constraints", "any disk of the type that is large enough may be chosen"))
 	timingRows = carried("gracePeriodSeconds delaySeconds intervalSeconds timeoutSeconds maxConsecutiveFailures",
 		"`health`")
-	upgradeRows = carried("minimumHealthCapacity maximumOverCapacity", "`update`")
-	rolesRows   = unsupported("acceptedResourceRoles",
-		"tasks use the resources of `mesos.role`, and unreserved ones. No task can run on an agent that is "+
-			"reserved for another role, such as `slave_public`, until an operator changes that reservation", `["*"]`)
+	upgradeRows     = carried("minimumHealthCapacity maximumOverCapacity", "`update`")
+	rolesRows       = carried("acceptedResourceRoles", "`mesos_role`, unless it has `*`: see [Roles](#roles)")
 	replacementRows = slices.Concat(
 		adapted("killSelection", "scaling down stops the instances with the highest numbers", `"YOUNGEST_FIRST"`),
 		carried("unreachableStrategy unreachableStrategy.inactiveAfterSeconds", "`unreachable`"),
@@ -61,7 +59,9 @@ var (
 		carried("user", "`user`; with Docker, it had no effect"),
 		carried("secrets.*.source", "`secrets`; you store the values"),
 		adapted("version", "`MARATHON_APP_VERSION` keeps this value in later deploys"),
-		adapted("role", "all jobs have the role `mesos.role`", `"*"`),
+		adapted("role", "Mesos counts the tasks toward `mesos.role`, or the job's `mesos_role`. Without "+
+			"`acceptedResourceRoles`, the job uses no reservation of this role: set `mesos_role` if it needs one",
+			`"*"`),
 		under("executorResources", noEffect("cpus mem disk", executorDetail)),
 		networkRows)
 	processRows = slices.Concat(

@@ -68,7 +68,7 @@ var groupSchema = slices.Concat(
 	carried("apps pods groups", "a job for each app and pod"),
 	unsupported("dependencies", orderDetail),
 	unsupported("scaleBy", "change `instances` of each job", "1"),
-	adapted("enforceRole", "all jobs have the role `mesos.role`; teams have quotas", "false"),
+	adapted("enforceRole", "the group's role and its Mesos quota do not apply: give the team a quota", "false"),
 	noEffect("version", stateDetail),
 )
 

@@ -62,6 +62,7 @@ var exampleValues = [][2]string{
 	{`persistent.type`, `"mount"`}, {`persistent.size`, `7`},
 	{`Seconds|cpus|mem|disk|gpus|instances|[pP]ort|number|Size|Failures|Factor|backoff|Delay|retries|Time`, `7`},
 	{`extract|^shell|enabled`, `false`},
+	{`ResourceRoles`, `["x"]`}, {`enforceRole`, `true`},
 	{`executable|privileged|requirePorts|Entrypoint|readOnly|concurrent|softError|disabled|highPriority`, `true`},
 	{`labels`, `{"a": "b"}`}, {`args|argv|arguments|uris|parents`, `["x"]`}, {`^ports`, `[7]`},
 	{`networks...mode`, `"container/bridge"`}, {`mode`, `"RO"`}, {`network`, `"BRIDGE"`}, {`type`, `"MESOS"`},

@@ -32,7 +32,7 @@ type importer struct {
 	schedulers map[string]bool
 	// secretSources has the paths in the old store, by the new names of secrets.
 	secretSources map[string]string
-	// links write the names of jobs into specs, once these names are unique.
+	// links write the names of jobs into specs and notes, once these names are unique.
 	links []func()
 	// isLive is set while the document of a running scheduler is added.
 	isLive bool
@@ -41,6 +41,7 @@ type importer struct {
 // group is what definitions inherit from the groups around them.
 type group struct {
 	id       string
+	role     string // set by enforceRole
 	findings []migrate.Finding
 }
 
@@ -99,7 +100,10 @@ func (im *importer) add(v value, in group) {
 }
 
 func (im *importer) addGroup(v value, parent group) {
-	g := group{resolveID(parent.id, v.get("id").text()), slices.Clone(parent.findings)}
+	g := group{id: resolveID(parent.id, v.get("id").text()), role: parent.role, findings: slices.Clone(parent.findings)}
+	if v.get("enforceRole").flag(false) {
+		g.role = groupRoleOf(g.id)
+	}
 	for _, f := range groupSchema.Check(v.encode()) {
 		f.At = "group " + g.id + ": " + f.At
 		g.findings = append(g.findings, f)
@@ -129,6 +133,7 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 		return
 	}
 	b := im.newBuilder("Marathon", id)
+	b.groupRole = in.role
 	if isUnnamed || templateSyntax().MatchString(id) {
 		b.note(migrate.Decide, v.get("id"), "is missing, or a placeholder: correct `job`, the label `%s` and "+
 			"`MARATHON_APP_ID`", IDLabel)

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -101,6 +103,17 @@ func subjectsOf(jobs []*migrate.Job) (text string) {
 func InManual(t *testing.T, importer, name string, s migrate.Schema) {
 	t.Helper()
 	generated.Block(t, "../../docs/reference/"+importer+"-import.md", "fields of "+name, s.Markdown())
+}
+
+// Report writes the jobs to a temporary directory, and returns their report.
+func Report(t *testing.T, jobs ...*migrate.Job) string {
+	t.Helper()
+	dir := t.TempDir()
+	_, err := migrate.Write(dir, "a test", jobs)
+	require.NoError(t, err)
+	text, err := os.ReadFile(filepath.Join(dir, "REPORT.md"))
+	require.NoError(t, err)
+	return string(text)
 }
 
 // Decisions returns a line "SUBJECT: DETAIL" for each note that keeps `import --deploy` from deploying.

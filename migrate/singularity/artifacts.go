@@ -69,7 +69,7 @@ func (t *translation) placeIn(folder, file string, extract bool) {
 	if folder == "." {
 		return
 	}
-	from, to := ShellQuote("./"+file), ShellQuote("./"+folder)
+	from, to := migrate.ShellQuote("./"+file), migrate.ShellQuote("./"+folder)
 	command := "cp " + from + " " + to
 	if extract {
 		command = "tar -xzf " + from + " -C " + to

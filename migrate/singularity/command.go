@@ -66,7 +66,7 @@ func (t *translation) setExecutorCommand() {
 	line := strings.TrimSpace(e.Command + " " + strings.Join(e.Arguments, " "))
 	switch entrypoint := t.docker.Entrypoint; {
 	case entrypoint != nil && *entrypoint != "" && (strings.Contains(line, "$") || !plainWords().MatchString(line)):
-		s.Command, t.docker.Entrypoint = "exec "+ShellQuote(*entrypoint)+" "+line, nil
+		s.Command, t.docker.Entrypoint = "exec "+migrate.ShellQuote(*entrypoint)+" "+line, nil
 	case t.Container.isDocker() && plainWords().MatchString(line):
 		s.Args = strings.Fields(shellVariable().ReplaceAllString(line, "$$($1$2)"))
 		if strings.Contains(line, "$") {
@@ -105,15 +105,7 @@ func withExec(line string) string {
 func quoteAll(words []string) string {
 	var b strings.Builder
 	for _, word := range words {
-		b.WriteString(" " + ShellQuote(word))
+		b.WriteString(" " + migrate.ShellQuote(word))
 	}
 	return b.String()
-}
-
-// ShellQuote quotes a text for a shell.
-func ShellQuote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./:=@%+,-") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

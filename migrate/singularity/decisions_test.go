@@ -48,3 +48,14 @@ func TestImport_AnonymousVolumeIsScratchSpace(t *testing.T) {
 		`"containerInfo": {"docker": {"image": "a", "parameters": {"volume": "/cache"}}}`)
 	require.Equal(t, []api.Volume{{Path: "/cache"}}, j.Spec.Volumes)
 }
+
+func TestImport_RequiredRoleNeedsTheSetting(t *testing.T) {
+	t.Parallel()
+	j := importRequest("ACTIVE", `"requiredRole": "gpu"`, `"shell": true`)
+	require.Equal(t, "gpu", j.Spec.MesosRole)
+	require.Contains(t, schematest.Report(t, j), "`mesos.roles: shop/prod/a=gpu`")
+
+	j = importRequest("ACTIVE", `"requiredRole": "*"`, `"shell": true`)
+	require.Empty(t, j.Spec.MesosRole)
+	require.NotContains(t, schematest.Report(t, j), "mesos.roles")
+}

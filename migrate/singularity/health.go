@@ -42,7 +42,7 @@ func (t *translation) setHealth() {
 	case t.Request.SkipHealth:
 		t.AddNote(migrate.Decide, "skipHealthchecks", skipped)
 	case h.ResultFile != "":
-		s.Health = commandCheck(`cd "$MESOS_SANDBOX" && ` + enterApp + "test -e " + ShellQuote(h.ResultFile))
+		s.Health = commandCheck(`cd "$MESOS_SANDBOX" && ` + enterApp + "test -e " + migrate.ShellQuote(h.ResultFile))
 	default:
 		s.Health = t.httpCheck(h)
 	}

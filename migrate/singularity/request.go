@@ -64,6 +64,7 @@ type Request struct {
 	OldRequired        map[string]string         `json:"requiredSlaveAttributes,omitempty"`
 	Minimums           map[string]map[string]int `json:"agentAttributeMinimums,omitempty"`
 	OldMinimums        map[string]map[string]int `json:"slaveAttributeMinimums,omitempty"`
+	RequiredRole       string                    `json:"requiredRole,omitempty"`
 }
 
 // ParseRequest decodes a request. Like Singularity, it fills in the type, and both names of renamed fields.
@@ -135,6 +136,7 @@ func (r *Request) Apply(j *migrate.Job) error {
 		s.Restart = &api.Restart{Min: millis(max(r.RestartDelay, minMillis))}
 	}
 	r.setConstraints(s)
+	r.setRole(j)
 	r.setPlacement(j)
 	if kind == api.KindService {
 		r.setInstances(j)
@@ -175,6 +177,13 @@ func (r *Request) setConstraints(s *api.Spec) {
 	}
 	if len(racks) > 0 {
 		s.Constraints = append(s.Constraints, RackAttribute+" in ("+strings.Join(racks, ", ")+")")
+	}
+}
+
+func (r *Request) setRole(j *migrate.Job) {
+	j.Spec.MesosRole = ""
+	if r.RequiredRole != "" && r.RequiredRole != migrate.Unreserved {
+		j.RequireRole("requiredRole", r.RequiredRole)
 	}
 }
 

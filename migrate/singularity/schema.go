@@ -46,6 +46,7 @@ var RequestSchema = slices.Concat(
 		"`limits: {host: 1}` for the SEPARATE ones, and `per_agent` for SPREAD_ALL_AGENTS"),
 	carried("requiredAgentAttributes.* requiredSlaveAttributes.*", "`constraints`"),
 	carried("agentAttributeMinimums.*.* slaveAttributeMinimums.*.*", "`min_share`"),
+	carried("requiredRole", "`mesos_role`, unless it is `*`: see [Reserved agents](#reserved-agents)"),
 	adapted("rackAffinity", "a constraint on the attribute `rackid`"),
 	adapted("rackSensitive", "`spread: rackid`. Agents without that attribute get no tasks", "false"),
 	adapted("taskPriorityLevel", "`priority`: 100 times the difference from the default level of the request's type"),
@@ -58,14 +59,15 @@ var RequestSchema = slices.Concat(
 	adapted("emailConfigurationOverrides.*", "no e-mails are sent until the team sets up notifications"),
 	adapted("scheduledExpectedRuntimeMillis", "slow runs are reported only with `schedule.succeed_within`", "0"),
 	adapted("killOldNonLongRunningTasksAfterMillis", "a deploy never stops a run: `timeout` limits all runs"),
-	noEffect("allowedAgentAttributes.* allowedSlaveAttributes.*", "no attribute reserves an agent"),
+	noEffect("allowedAgentAttributes.* allowedSlaveAttributes.*", allowedDetail),
 	noEffect("maxTasksPerOffer", "placement considers all agents at once; see `limits`", "0"),
 	noEffect("allowBounceToSameHost", "`limits` also apply during a bounce", "false"),
 	noEffect("taskLogErrorRegex taskLogErrorRegexCaseSensitive hideEvenNumberAcrossRacks "+
 		"hideEvenNumberAcrossRacksHint", "it is for Singularity's e-mails and web pages", "false"),
 	noEffect("dataCenter", "each cluster has its own schedulers"),
-	unsupported("requiredRole", "all jobs use the schedulers' `mesos.role`: select the agents by an attribute", `"*"`),
 )
+
+const allowedDetail = "a job uses dedicated agents only if it requires their attribute, or has `dedicated: true`"
 
 const resourceFields = "cpus memoryMb diskMb numPorts"
 
@@ -80,7 +82,7 @@ var RunSchema = slices.Concat(
 	carried("envOverrides.*", "the run's `env`"),
 	noEffect("message", "runs have no message"),
 	noEffect("skipHealthchecks", "these runs have no health checks", "false"),
-	noEffect("allowedAgentAttributeOverrides.* allowedSlaveAttributeOverrides.*", "no attribute reserves an agent"),
+	noEffect("allowedAgentAttributeOverrides.* allowedSlaveAttributeOverrides.*", allowedDetail),
 	unsupported("runAt", "start the run when it is due, or use a schedule", "0"),
 	unsupported("runAsUserOverride requiredAgentAttributeOverrides.* requiredSlaveAttributeOverrides.*", sameForRuns),
 	below("resources", carried("cpus memoryMb diskMb", "the run's `resources`, up to `resources.max` in a job file, "+

@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	report "github.com/perigee-sched/perigee/migrate"
 	migrate "github.com/perigee-sched/perigee/migrate/singularity"
 )
 
@@ -54,8 +55,8 @@ func acceptArguments(s *api.Spec) {
 // preamble returns the shell code that releases without env_templates put before a command.
 func preamble(s *api.Spec) string {
 	line := `export TASK_ID="$PERIGEE_TASK" TASK_HOST="$PERIGEE_HOST" TASK_REQUEST_ID=` +
-		migrate.ShellQuote(s.Labels[migrate.RequestLabel]) +
-		" TASK_DEPLOY_ID=" + migrate.ShellQuote(s.Labels[migrate.DeployLabel])
+		report.ShellQuote(s.Labels[migrate.RequestLabel]) +
+		" TASK_DEPLOY_ID=" + report.ShellQuote(s.Labels[migrate.DeployLabel])
 	if s.Kind == api.KindService {
 		line += " INSTANCE_NO=$((PERIGEE_INSTANCE + 1))"
 	}

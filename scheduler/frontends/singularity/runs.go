@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	report "github.com/perigee-sched/perigee/migrate"
 	migrate "github.com/perigee-sched/perigee/migrate/singularity"
 )
 
@@ -107,7 +108,7 @@ func (c *call) newRun(s *api.Spec, body *runBody) (*api.NewRun, error) {
 	}
 	words := make([]string, len(body.Args))
 	for i := range body.Args {
-		words[i] = migrate.ShellQuote(body.Args[i])
+		words[i] = report.ShellQuote(body.Args[i])
 	}
 	run.Parameters = map[string]string{argsParameter: strings.Join(words, " ")}
 	return run, nil
