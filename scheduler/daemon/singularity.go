@@ -25,7 +25,7 @@ func (p *process) withSingularityAPI(native http.Handler) http.Handler {
 	if !c.Enabled {
 		return native
 	}
-	o := singularity.Options{API: native, StageOf: c.StageOf, PublicURL: p.siteURL()}
+	o := singularity.Options{API: native, StageOf: c.StageOf, PublicURL: p.siteURL(), OwnRole: p.Config.Mesos.Role}
 	if c.Checksums {
 		stores := p.restrictedStoreClients()
 		o.Checksum = func(ctx context.Context, job, uri string) (string, error) {

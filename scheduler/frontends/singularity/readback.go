@@ -59,6 +59,7 @@ func deriveRequest(s *api.Spec) *migrate.Request {
 		ID:            s.Labels[migrate.RequestLabel],
 		Type:          s.Labels[migrate.TypeLabel],
 		Retries:       s.Retries,
+		RequiredRole:  s.MesosRole,
 		RackSensitive: s.Spread != "",
 		TimeLimit:     time.Duration(s.Timeout).Milliseconds(),
 	}

@@ -59,6 +59,12 @@ func (c *call) changeRequest(r *migrate.Request) error {
 
 func (c *call) applyRequest(r *migrate.Request, s *api.Spec) error {
 	j := &report.Job{Spec: s}
+	if r.RequiredRole != "" && r.RequiredRole == c.OwnRole {
+		j.AddNote(report.Changed, "requiredRole", "is the scheduler's own `mesos.role`: tasks take its reservations "+
+			"first, but may also run on agents without one")
+		r = new(*r) // the caller stores the request as it was sent
+		r.RequiredRole = ""
+	}
 	if err := r.Apply(j); err != nil {
 		return err
 	}
@@ -148,6 +154,7 @@ func (c *call) mergeRequest(j *api.Job, req *migrate.Request) (*api.Spec, error)
 	if leavesToAutoscaler || (isOverridden && repeatsCurrent) {
 		spec.Instances = nil
 	}
+	spec.MesosRole = after.MesosRole // a request expresses it exactly, so there is nothing to preserve
 	setIfChanged(&spec.Owners, before.Owners, after.Owners)
 	setIfChanged(&spec.Labels, before.Labels, after.Labels)
 	setIfChanged(&spec.Limits, before.Limits, after.Limits)

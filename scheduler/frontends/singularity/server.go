@@ -34,6 +34,8 @@ type Options struct {
 	Checksum func(ctx context.Context, job, uri string) (string, error)
 	// PublicURL is where users reach this scheduler.
 	PublicURL string
+	// OwnRole is the scheduler's Mesos role, which a request may require but a job must not name.
+	OwnRole string
 }
 
 // Server serves the calls below Root.
