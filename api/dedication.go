@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -44,4 +46,16 @@ type Intruder struct {
 	Instance *int   `json:"instance,omitempty"` // its number, for a service
 	Run      string `json:"run,omitempty"`      // its run, for other jobs
 	Leaves   string `json:"leaves"`             // how it leaves the agent, for people
+}
+
+// DefaultDedicatedJobs returns the patterns of the jobs that a value of DedicatedAttribute admits. The value is ROLE or
+// ROLE/NAME, where the role * stands for all, or several of these with commas. If a role can be no team, its pattern
+// matches nothing.
+func DefaultDedicatedJobs(value string) (patterns []string) {
+	for entry := range strings.SplitSeq(strings.Trim(value, "{}"), ",") { // Mesos writes a set in braces
+		role, _, _ := strings.Cut(strings.TrimSpace(entry), "/")
+		patterns = append(patterns, NormalizeName(role)+"/*/*")
+	}
+	slices.Sort(patterns)
+	return slices.Compact(patterns)
 }

@@ -82,16 +82,10 @@ func selectedValues(c constraint.Constraint) (values []string) {
 	return values
 }
 
-// defaultPatterns returns the jobs that a value of the attribute admits without a command. The scheduler decides that
-// in dedication.Default, which importers must not depend on; a test compares the two.
-func defaultPatterns(value string) (patterns []string) {
-	for entry := range strings.SplitSeq(strings.Trim(value, "{}"), ",") {
-		role, _, _ := strings.Cut(strings.TrimSpace(entry), "/")
-		if pattern := teamPattern(api.NormalizeName(role)); api.CheckJobRule(pattern) == nil {
-			patterns = append(patterns, pattern)
-		}
-	}
-	return patterns
+// defaultPatterns returns the valid patterns of the jobs that a value of the attribute admits without a command.
+func defaultPatterns(value string) []string {
+	isInvalid := func(pattern string) bool { return api.CheckJobRule(pattern) != nil }
+	return slices.DeleteFunc(api.DefaultDedicatedJobs(value), isInvalid)
 }
 
 func isAdmittedByDefault(job, value string) bool {

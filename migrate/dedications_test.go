@@ -7,23 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/dedication"
 )
 
 func constrainedService(name string, constraints ...string) *Job {
 	return &Job{Spec: &api.Spec{Job: name, Kind: api.KindService, Constraints: constraints}}
-}
-
-func TestDedications_DefaultIsTheSchedulers(t *testing.T) {
-	t.Parallel()
-	for _, value := range []string{
-		"db", "db/redis", "DB_Team/a/b", "*", "*/web", "db/a, web/b", "{db,web}", "", "/a", "...", "d*", "[",
-	} {
-		for _, job := range []string{"db/prod/a", "db-team/prod/a", "web/test/b", "unnamed/prod/a"} {
-			want := dedication.Set{dedication.Default(value)}.Admits(job)
-			assert.Equal(t, want, isAdmittedByDefault(job, value), "%s on dedicated=%s", job, value)
-		}
-	}
 }
 
 func TestDedications_GiveTheCommands(t *testing.T) {

@@ -193,7 +193,8 @@ func TestAgents_ListedWhenNeeded(t *testing.T) {
 			{ID: "a", Host: "host", URL: "http://10.0.0.1:5051",
 				Attributes: placement.Attributes{{Name: "rack", Value: "r1"}},
 				Total:      placement.Amounts{CPUs: 10_000}, Active: true,
-				Storage: &placement.Storage{Unreservable: placement.Amounts{CPUs: 2000}, CannotGrow: true}},
+				Storage:   &placement.Storage{Unreservable: placement.Amounts{CPUs: 2000}, CannotGrow: true},
+				Neighbors: placement.Neighbors{Roles: []string{"other"}}},
 			{ID: "b", Host: "deactivated", Attributes: placement.Attributes{}, Barred: placement.BarredDeactivated},
 		}}}, lists)
 

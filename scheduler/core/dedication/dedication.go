@@ -46,23 +46,25 @@ func AttributeOf(selector string) string {
 	return "host"
 }
 
-// Default returns the dedication that follows from a value of Aurora's attribute: ROLE or ROLE/NAME, where the role *
-// stands for all, or several of these with commas. A value that names no team admits nobody.
+// Default returns the dedication that follows from a value of Aurora's attribute.
 func Default(value string) *record.Dedication {
-	d := &record.Dedication{Selector: Selector(api.DedicatedAttribute, value)}
-	for entry := range strings.SplitSeq(strings.Trim(value, "{}"), ",") { // Mesos writes a set in braces
-		team, _, _ := strings.Cut(strings.TrimSpace(entry), "/")
-		d.Jobs = append(d.Jobs, api.NormalizeName(team)+"/*/*")
-	}
-	slices.Sort(d.Jobs)
-	d.Jobs = slices.Compact(d.Jobs)
-	return d
+	return &record.Dedication{Selector: Selector(api.DedicatedAttribute, value), Jobs: api.DefaultDedicatedJobs(value)}
 }
 
-// Admits reports whether each dedication lists a job. So a second one never opens an agent to more jobs.
+// Admits reports whether the dedications of each attribute list a job. So dedicating a rack never opens a dedicated
+// agent in it to more jobs. The values of a repeated attribute are alternatives, as in Aurora.
 func (s Set) Admits(job string) bool {
 	matches := func(pattern string) bool { return api.MatchesJob(pattern, job) }
-	return !slices.ContainsFunc(s, func(d *record.Dedication) bool { return !slices.ContainsFunc(d.Jobs, matches) })
+	for _, d := range s {
+		admitsForAttribute := func(other *record.Dedication) bool {
+			isAlternative := other == d || AttributeOf(other.Selector) == AttributeOf(d.Selector)
+			return isAlternative && slices.ContainsFunc(other.Jobs, matches)
+		}
+		if !slices.ContainsFunc(s, admitsForAttribute) {
+			return false
+		}
+	}
+	return true
 }
 
 // String lists the selectors.

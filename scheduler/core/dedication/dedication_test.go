@@ -16,6 +16,9 @@ func TestOf(t *testing.T) {
 		"dedicated=none": {},
 		"dedicated=old":  {Jobs: []string{"shop/*/*"}},
 	}
+	for selector, d := range stored {
+		d.Selector = selector
+	}
 	jobs := []string{"shop/prod/db", "shop/prod/db--before", "db-team/prod/redis", "db-team/devel/redis"}
 	for name, test := range map[string]struct {
 		host       string
@@ -42,4 +45,11 @@ func TestOf(t *testing.T) {
 		}
 		require.Equal(t, test.admitted, admitted, name)
 	}
+}
+
+func TestAdmits_RepeatedAttributeGivesAlternatives(t *testing.T) {
+	set := Set{Default("shop"), Default("analytics/ml")}
+	require.True(t, set.Admits("shop/prod/web"))
+	require.True(t, set.Admits("analytics/prod/model"))
+	require.False(t, set.Admits("ops/prod/logs"))
 }

@@ -11,7 +11,8 @@ import (
 func TestState_AdmitsTheJobsThatUseDedicatedAgents(t *testing.T) {
 	const service, batch = `"kind":"service","command":"./serve"`, `"kind":"batch","command":"./dump"`
 	task := func(state record.TaskState) records {
-		return records{record.TaskKey("t1"): &record.Task{Id: "t1", Job: site, Deploy: 1, Agent: "a1", State: state}}
+		return records{record.TaskKey("t1"): &record.Task{Id: "t1", Job: site, Deploy: 1, Agent: "a1", Memory: 1,
+			State: state}}
 	}
 	for name, test := range map[string]struct {
 		spec       string
