@@ -6,6 +6,6 @@
 // the last hour. So the estimate changes slowly: a burst that ends soon needs few machines, and a machine that is idle
 // between two runs is not spared.
 //
-// Like core, it is pure: the result depends only on the arguments. Whether a task fits on a machine is up to
-// placement.Trial.
+// Like core, it is pure: the result depends only on the arguments. Whether a task fits on a machine, and whether it
+// may use it, is up to placement.Trial.
 package capacity

@@ -16,30 +16,38 @@ import (
 const headroom = 1.2
 
 // Idle returns up to limit agents in the order in which to remove them: first agents without tasks, then agents whose
-// runs end soonest, then agents whose services must move. It leaves out agents that the cluster needs, and reports why
-// there are no more. horizon is in ms.
+// runs end soonest, then agents whose services must move. It leaves out agents that the cluster or other frameworks
+// need, and reports why there are no more. horizon is in ms.
 func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 	l := measure(s, horizon)
 	l.index()
 	out := &api.IdleAgents{Items: []api.IdleAgent{}}
-	remaining := slices.DeleteFunc(slices.Clone(s.Observed.Agents), func(a placement.Status) bool {
-		return a.UnschedulableReason() != ""
-	})
-	if l.isShortOfCapacity(s, remaining) {
+	var candidates []candidate
+	var remaining, empty []placement.Status // the shared agents, as they are and without tasks
+	var total placement.Amounts
+	for i := range s.Observed.Agents {
+		a := &s.Observed.Agents[i]
+		if a.UnschedulableReason() != "" {
+			continue
+		}
+		candidates = append(candidates, l.candidate(s, *a))
+		if IsShared(a) {
+			part := sharedPart(a)
+			remaining = append(remaining, *part)
+			empty = append(empty, *Resized(*Emptied(part), l.usable(a)))
+			total = total.Plus(l.usable(a))
+		}
+	}
+	if l.isShortOfCapacity(s, empty) {
 		out.Why = "tasks are waiting for capacity: see `perigee queue`"
 		return out
-	}
-	candidates := make([]candidate, 0, len(remaining))
-	var total placement.Amounts
-	for _, a := range remaining {
-		candidates, total = append(candidates, l.candidate(s, a)), total.Plus(l.usable(&a))
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.services, b.services), cmp.Compare(a.endsIn, b.endsIn), cmp.Compare(a.Host, b.Host))
 	})
 	for _, c := range candidates {
-		if l.volumeHosts[c.Host] || c.Storage != nil && len(c.Storage.Reserved) > 0 {
-			out.Why = cmp.Or(out.Why, c.Host+": it has persistent volumes")
+		if reason := l.irreplaceableReason(&c.Status); reason != "" {
+			out.Why = cmp.Or(out.Why, c.Host+": "+reason)
 			continue
 		}
 		left := total.Minus(l.usable(&c.Status))
@@ -62,14 +70,33 @@ func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 	return out
 }
 
-// isShortOfCapacity reports whether tasks are pending that these agents could run if they were empty. Tasks that no
-// machine would help, for example because of a quota, may wait for days, and must not prevent every removal.
-func (l *load) isShortOfCapacity(s *State, agents []placement.Status) bool {
-	empty := make([]placement.Status, len(agents))
-	for i, a := range agents {
-		empty[i] = placement.Status{ID: a.ID, Host: a.Host, Active: true, Attributes: a.Attributes, Total: l.usable(&a)}
+// irreplaceableReason returns why an agent must stay however much capacity the others have, or "".
+func (l *load) irreplaceableReason(a *placement.Status) string {
+	if remains := a.Neighbors.Remains(); remains != "" {
+		return remains
 	}
-	lanes := slices.DeleteFunc(slices.Clone(l.lanes), func(w *lane) bool { return w.blocker() != "" })
+	roles := slices.Clone(a.Neighbors.Roles)
+	for _, r := range a.Roles {
+		roles = append(roles, r.Role)
+	}
+	roles = slices.DeleteFunc(append(roles, a.OtherRole), func(role string) bool { return role == "" })
+	switch {
+	case len(roles) > 0:
+		return "it has a reservation for the role " + roles[0]
+	case len(a.Dedications) > 0:
+		return "it is dedicated"
+	case l.volumeHosts[a.Host], a.Storage != nil && len(a.Storage.Reserved) > 0:
+		return "it has persistent volumes"
+	}
+	return ""
+}
+
+// isShortOfCapacity reports whether tasks are pending that some empty agents could run. Tasks that none of them would
+// help, for example because of a quota, may wait for days, and must not prevent every removal.
+func (l *load) isShortOfCapacity(s *State, empty []placement.Status) bool {
+	lanes := slices.DeleteFunc(slices.Clone(l.lanes), func(w *lane) bool {
+		return w.blocker() != "" || w.spec.MesosRole != "" || w.spec.Dedicated
+	})
 	return len(lanes) > maxTrialLanes ||
 		slices.ContainsFunc(lanes, func(w *lane) bool { return unplaceableReason(s, empty, w) == "" })
 }
@@ -125,7 +152,7 @@ func (l *load) isTooFull(total placement.Amounts) bool {
 // neededReason returns why the cluster needs an agent, given those that would be left.
 func (l *load) neededReason(s *State, c candidate, rest []placement.Status) string {
 	if len(rest) == 0 {
-		return "it is the last agent"
+		return "it is the last agent that is open to all jobs"
 	}
 	if attr := l.uniqueSpreadValue(s, c, rest); attr != "" {
 		return "it is the last agent with " + attr + ", over which services are spread"

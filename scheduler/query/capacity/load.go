@@ -10,7 +10,8 @@ import (
 // State is the input of an estimate.
 type State struct {
 	Tasks func(yield func(*record.Task) bool) // all retained tasks, live and ended
-	// Settled is the sum of the service instances, with their executors, that Tasks omits. Only Queue supports it.
+	// Settled is the sum of the service instances, with their executors, that Tasks omits. None of them may be on an
+	// agent that is set aside. Only Queue supports it.
 	Settled  placement.Amounts
 	Spec     func(job string, deploy uint32) *api.Spec
 	Deploy   func(job string, number uint32) *record.Deploy
@@ -27,13 +28,16 @@ type load struct {
 	horizon   int64 // ms
 	lanes     []*lane
 	groups    map[groupKey]*group
-	busy      demand // of launched tasks, until the horizon
+	busy      demand // of launched tasks on the shared capacity, until the horizon
 	arriving  demand // of runs that will be started, at the rate of the last hour
 	durations map[string]*average
 
 	// The tasks of per-agent services are only in these two: by agent, and one of the newest deploy of each job.
 	perAgent     map[string]overhead
 	perAgentJobs map[string]*record.Task
+
+	setAside    map[string]*placement.Status // by agent; see IsSetAside
+	usedInRoles map[string]placement.Amounts // by the tasks of further roles, by agent
 
 	homes       map[instanceKey]bool // instances with persistent volumes
 	volumeHosts map[string]bool
@@ -107,6 +111,7 @@ func measure(s *State, horizon int64) *load {
 		durations:    map[string]*average{},
 	}
 	l.addVolumes(s)
+	l.indexSetAside(s)
 	lanes := map[laneKey]*lane{}
 	var recent []*record.Task
 	s.Tasks(func(t *record.Task) bool {
@@ -132,6 +137,9 @@ func measure(s *State, horizon int64) *load {
 			if t.State == record.TaskState_TASK_STATE_UNREACHABLE {
 				l.unreachable++
 			}
+			if l.roleOf(s, t) != "" {
+				l.usedInRoles[t.Agent] = l.usedInRoles[t.Agent].Plus(needsOf(s, t))
+			}
 			if t.Pin != "" {
 				l.addPerAgent(s, t)
 				break
@@ -143,12 +151,14 @@ func measure(s *State, horizon int64) *load {
 	l.busy.add(s.Settled, float64(horizon))
 	needs := needsCache{state: s}
 	for _, t := range l.running {
-		if t.State != record.TaskState_TASK_STATE_UNREACHABLE {
+		if t.State != record.TaskState_TASK_STATE_UNREACHABLE && l.usesShared(s, t) {
 			l.busy.add(needs.of(t), float64(min(l.remainingTime(t, s.Now), horizon)))
 		}
 	}
 	for _, t := range recent {
-		l.arriving.add(needs.of(t), float64(min(l.duration(t.Job), horizon))*float64(horizon)/rateWindow)
+		if l.usesShared(s, t) {
+			l.arriving.add(needs.of(t), float64(min(l.duration(t.Job), horizon))*float64(horizon)/rateWindow)
+		}
 	}
 	return l
 }

@@ -17,16 +17,12 @@ type overhead struct {
 }
 
 func (l *load) addPerAgent(s *State, t *record.Task) {
-	o := l.perAgent[t.Agent]
-	l.perAgent[t.Agent] = overhead{o.tasks + 1, o.needs.Plus(needsOf(s, t))}
+	if o := l.perAgent[t.Agent]; l.usesShared(s, t) {
+		l.perAgent[t.Agent] = overhead{o.tasks + 1, o.needs.Plus(needsOf(s, t))}
+	}
 	if t.Deploy > l.perAgentJobs[t.Job].GetDeploy() {
 		l.perAgentJobs[t.Job] = t
 	}
-}
-
-// usable returns the resources of an agent that per-agent services leave.
-func (l *load) usable(a *placement.Status) placement.Amounts {
-	return a.Total.Minus(l.perAgent[a.ID].needs)
 }
 
 // withoutOverhead returns a new machine without the resources that the running per-agent services would take there.
@@ -38,7 +34,7 @@ func (l *load) withoutOverhead(s *State, machine placement.Status) *placement.St
 			continue
 		}
 		if trial, err := newTrial(s, []placement.Status{machine}, spec, t.Deploy, needs); err == nil && trial.Place() {
-			machine.Total = machine.Total.Minus(needs)
+			machine = *Resized(machine, machine.Total.Minus(needs))
 		}
 	}
 	return &machine

@@ -61,7 +61,9 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 				duration = forever
 			}
 			taskTime := float64(launchable) * float64(min(duration, horizon))
-			pending.add(w.needs, taskTime)
+			if IsShared(machine) && w.spec.MesosRole == "" { // the others are only packed
+				pending.add(w.needs, taskTime)
+			}
 			out.Helped += launchable
 			stuck = stuck || s.Now-w.oldest >= horizon
 			if i < maxTrialLanes {
@@ -89,7 +91,11 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 }
 
 // machinesNeeded returns how many more machines the pending demand needs, on top of running tasks and arriving runs.
+// All of that is demand on the shared capacity.
 func (l *load) machinesNeeded(s *State, machine *placement.Status, pending demand) int {
+	if pending == (demand{}) {
+		return 0
+	}
 	ms := float64(l.horizon)
 	var supply placement.Amounts
 	for i := range s.Observed.Agents {
@@ -104,7 +110,7 @@ func (l *load) machinesNeeded(s *State, machine *placement.Status, pending deman
 		shortfall(sum.cpus, supply.CPUs), shortfall(sum.memory, supply.Memory), shortfall(sum.disk, supply.Disk),
 		shortfall(sum.gpus, supply.GPUs),
 	}
-	return int(math.Ceil(missing.share(machine.Total, ms)/maxUtilization - roundingError))
+	return int(math.Ceil(missing.share(machine.In("").Total, ms)/maxUtilization - roundingError))
 }
 
 // unplaceableReason returns why a lane's tasks could not run on any of these empty machines, or "" if they could.
