@@ -2,6 +2,8 @@ package plan
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -9,6 +11,9 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
+
+// maxAgentsNamed is how many agents a plan names for one finding.
+const maxAgentsNamed = 3
 
 // assignment is an agent that would have an instance of a per-agent service.
 type assignment struct {
@@ -32,6 +37,7 @@ func (p *planner) planPerAgent() {
 		all := t.assignAgents()
 		p.batchAssignments(all)
 		t.placeAssignments(all)
+		t.Fit.Summary += t.describeSetAside()
 	}
 }
 
@@ -77,7 +83,6 @@ func (p *planner) batchAssignments(all []assignment) {
 
 // placeAssignments checks that each new task fits on its agent.
 func (t *trial) placeAssignments(all []assignment) {
-	const maxNamed = 3
 	var problems []string
 	for _, a := range all {
 		b := t.newBatchTrial(len(all), 1)
@@ -97,7 +102,7 @@ func (t *trial) placeAssignments(all []assignment) {
 		t.Fit.Fits, t.Fit.Summary = false, steps.NoAgents
 	case len(problems) > 0:
 		t.Fit.Fits, t.Fit.StopFirst = false, nil
-		t.Fit.Summary += ": " + english.List(problems, maxNamed)
+		t.Fit.Summary += ": " + english.List(problems, maxAgentsNamed)
 		if tolerated := t.spec.Update.Failures.AtMost(len(all)); len(problems) > tolerated {
 			t.warnf("the task does not fit on %s, and update.failures tolerates %d: unless capacity is freed, "+
 				"the whole deploy fails", english.Count(len(problems), "matching agent"), tolerated)
@@ -105,4 +110,22 @@ func (t *trial) placeAssignments(all []assignment) {
 	case len(t.Fit.StopFirst) > 0:
 		t.Fit.Summary += fmt.Sprintf(", but on %d the old task has to stop first", len(t.Fit.StopFirst))
 	}
+}
+
+// describeSetAside names the agents that meet the constraints, and that a role or a dedication rules out. It returns a
+// suffix for the summary, or "".
+func (t *trial) describeSetAside() (text string) {
+	hostsByReason := map[string][]string{}
+	for i := range t.observed.Agents {
+		a := &t.observed.Agents[i]
+		if reason := t.SetAsideReason(a.ID); reason != "" && !a.Unregistered {
+			hostsByReason[reason] = append(hostsByReason[reason], a.Host)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(hostsByReason)) {
+		hosts := hostsByReason[reason]
+		text += fmt.Sprintf("; leaves out %s, %s %s",
+			english.List(hosts, maxAgentsNamed), english.Agree(len(hosts), "which", "each of which"), reason)
+	}
+	return text
 }

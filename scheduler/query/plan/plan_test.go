@@ -25,6 +25,8 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 // by its contents. Comments start with "#".
 //
 //	> agent a1 cpus=4 mem=8192 [used=2] [offers=1.5] [ports=3] [inactive] [barred=N] [rack=r1]
+//	> dedicate AGENT PATTERN              by its host name
+//	> reserve AGENT ROLE                  all of it, for a further role
 //	> job {spec} [deploy=N] [defaults=N] [instances=N] [paused] [removing] [state=failed]
 //	> tasks FIRST-LAST AGENT [deploy=N] [ports=N] [stopping]     running ones of the job
 //	> rollout N [keeping]                   a deploy is in progress, or keeps its old set
@@ -143,6 +145,15 @@ func (w *world) do(command string, out *strings.Builder) {
 	switch verb {
 	case "agent":
 		w.agent(strings.Fields(rest))
+	case "dedicate":
+		id, pattern, _ := strings.Cut(rest, " ")
+		a := w.agentNamed(id)
+		a.Dedications = append(a.Dedications, &record.Dedication{Selector: a.Host, Jobs: []string{pattern}})
+	case "reserve":
+		id, role, _ := strings.Cut(rest, " ")
+		a := w.agentNamed(id)
+		a.OtherRole = role
+		a.Roles = []placement.RoleStatus{{}, {RoleSize: placement.RoleSize{Role: role, Total: a.Total}, Used: a.Used}}
 	case "job":
 		w.put(rest)
 	case "tasks":

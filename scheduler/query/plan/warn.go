@@ -182,6 +182,10 @@ func (p *planner) mayFitByPreemption() bool {
 	for i := range agents {
 		if a := &agents[i]; a.Preemptible {
 			a.Holds, a.Used = false, placement.Amounts{}
+			a.Roles = slices.Clone(a.Roles)
+			for j := range a.Roles {
+				a.Roles[j].Used = placement.Amounts{}
+			}
 		}
 	}
 	t, err := placement.NewTrial(agents, nil, o.Overhead, &p.spec, p.runtime())
