@@ -34,6 +34,8 @@ func (a Attention) Subject() string {
 		return "API"
 	case a.Reason == AttentionJournalOpen:
 		return "journal"
+	case a.Reason == AttentionRolesRefused:
+		return "Mesos roles"
 	case a.Reason == AttentionUserShared:
 		return "Unix users"
 	case a.Host != "":

@@ -54,18 +54,18 @@ type AgentsRequest struct {
 	// How long tasks may stay on a drained agent before they are stopped; unlimited by default.
 	Deadline Duration `json:"deadline,omitempty"`
 	// How many agents are drained at a time; by default all. The next one begins when another is
-	// active again or, if they are decommissioned, empty.
+	// active again or, if they are decommissioned, when Perigee's tasks have left another.
 	Batch int `json:"batch,omitempty"`
 	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
-// AgentsChanged is the response to an AgentsRequest.
+// AgentsChanged is the response to a request that holds, activates, dedicates or undedicates agents.
 type AgentsChanged struct {
 	Hosts   []string           `json:"hosts"`             // host names of the agents
 	Volumes []PersistentVolume `json:"volumes,omitempty"` // the first 100 persistent volumes there, which cannot move
 	Changed bool               `json:"changed"`           // true when the request changed anything
-	// Machines that the request has left out, or that other holds keep in another state. For a drain, also jobs that
-	// may not start elsewhere, since an image or artifact is gone.
+	// Machines that the request has left out, or that other holds or dedications keep in another state. For a drain,
+	// also jobs that may not start elsewhere, since an image or artifact is gone.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -35,3 +35,14 @@ type OtherFrameworks struct {
 	// What they have that switching the machine off would harm, for people; absent if that is nothing.
 	Remains string `json:"remains,omitempty"`
 }
+
+// Remains describes what other frameworks have or may have on the agent, or returns "".
+func (a *Agent) Remains() string {
+	if a.Others == nil {
+		return ""
+	}
+	return a.Others.Remains
+}
+
+// IsDrained reports whether a drain has moved all of Perigee's tasks off the agent.
+func (a *Agent) IsDrained() bool { return a.Hold != nil && a.Hold.DrainedAt != nil }

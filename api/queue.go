@@ -10,7 +10,7 @@ type Queue struct {
 	Helped  int       `json:"helped"`  // how many of the tasks another such agent would help
 	Agents  int       `json:"agents"`  // how many agents accept tasks now
 	Machine Resources `json:"machine"` // size of the machine in the query
-	// host name of the agent whose attributes it has; absent for the one that joined last
+	// host name of the agent whose attributes and roles it has; absent for the newest that is open to all jobs
 	Like   string   `json:"like,omitempty"`
 	Within Duration `json:"within"` // target time for emptying the queue
 	// How many of the tasks are delayed: after a failure, or because many were lost together and are replaced slowly.

@@ -126,7 +126,7 @@ type QuotaRequest struct {
 	Weight     float64    `json:"weight,omitempty"`     // from 0.01 to 100; 1 by default
 }
 
-// RebalanceRequest is a request to spread services evenly again.
+// RebalanceRequest is a request to spread services evenly again, and to move their intruders off dedicated agents.
 type RebalanceRequest struct {
 	Jobs []string `json:"jobs,omitempty"` // services, as team/stage/name; by default all that the caller may deploy
 	Plan bool     `json:"plan,omitempty"` // only report which instances would move
@@ -134,9 +134,9 @@ type RebalanceRequest struct {
 
 // Rebalanced is the response to a RebalanceRequest.
 type Rebalanced struct {
-	// The next instance of each service that moves. When it serves, others may follow.
+	// All intruders of each service, or else its next instance that moves. When that serves, others may follow.
 	Moves []Move `json:"moves"`
-	Began bool   `json:"began"` // true when the moves begin now
+	Began bool   `json:"began"` // true when at least one move begins now
 }
 
 // Move is a misplaced instance.

@@ -53,8 +53,8 @@ type AgentCounts struct {
 type Capacity struct {
 	Total Resources `json:"total"` // all resources of the agents
 	Used  Resources `json:"used"`  // reserved by Perigee's tasks and their executors
-	// Not reserved by Perigee, on agents that get new tasks. Other frameworks may use some
-	// of it.
+	// Used neither by Perigee nor by other frameworks, on agents that get new tasks. Like `total`, it includes
+	// dedicated agents, and the reservations of `mesos.roles`.
 	Free Resources `json:"free"`
 }
 

@@ -47,6 +47,13 @@ groups:
         annotations:
           summary: "{{ $value }} agents may be broken: several jobs fail there far more often than elsewhere"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeeagentsuspect
+      - alert: PerigeeRolesRefused
+        expr: max(perigee_refused_roles) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Mesos refuses {{ $value }} roles: the tasks of their jobs stay pending"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeerolesrefused
       - alert: PerigeeSchedulerDown
         expr: up{job="perigee"} == 0
         for: 5m

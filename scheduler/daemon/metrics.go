@@ -112,6 +112,8 @@ func engineMetrics(e *engine.Engine) []prometheus.Collector {
 				}
 				return n
 			}),
+		gauge("perigee_refused_roles", "Further Mesos roles that the scheduler needs, and that Mesos has not accepted.",
+			func() float64 { return float64(len(e.View().Observed.RoleRefusal.Roles)) }),
 		gauge("perigee_held_agents", "Machines that are frozen, drained or decommissioned.", func() (n float64) {
 			for range e.View().Holds {
 				n++

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
 
@@ -42,11 +45,10 @@ func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error
 			dirty = true
 		}
 		if now := time.Now(); dirty && !now.Before(observeAt) {
-			var observed *core.Observed
-			if f := l.watchdog.guard(w, nil, func() { observed = l.core.Observe() }); f != nil {
-				return f
+			observed, err := l.observe(w, nil)
+			if err != nil {
+				return err
 			}
-			w.observe(observed)
 			bySize := time.Duration(len(observed.Agents)) * observeIntervalPerAgent
 			interval := observeInterval
 			if observed.Partial {
@@ -65,6 +67,26 @@ func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error
 			return err
 		}
 	}
+}
+
+// observe publishes new observations of the cluster. waiters are those of a step that has yet to be queued.
+func (l *leadership) observe(w *writer, waiters []*waiter) (observed *core.Observed, err error) {
+	if f := l.watchdog.guard(w, waiters, func() { observed = l.core.Observe() }); f != nil {
+		return nil, f
+	}
+	w.observe(observed)
+	return observed, nil
+}
+
+// needsObservation reports whether readers would misread the records of a step beside older observations. The end of a
+// drain goes with what other frameworks have on the machine, and a dedication with its intruders.
+func needsObservation(ready *core.Ready) bool {
+	for _, write := range ready.Writes {
+		if strings.HasPrefix(write.Key, record.PrefixDedication) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(ready.Events, func(e *record.Event) bool { return e.Type == "agent.drained" })
 }
 
 // awaitInputs waits until there may be work for a step. While a full append is queued, only a request starts one:
@@ -182,6 +204,11 @@ func (l *leadership) step(ctx context.Context, w *writer, in stepInputs) error {
 	l.wake, l.instant = ready.Wake, ready.Instant
 	if ready.Empty() {
 		return nil
+	}
+	if needsObservation(&ready) {
+		if _, err := l.observe(w, waiters); err != nil {
+			return err
+		}
 	}
 	// Core replies to every request of a step, in order.
 	if err := w.add(ctx, effects{ready: ready, waiters: waiters, cost: cost}); err != nil || !ready.Reload {

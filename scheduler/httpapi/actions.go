@@ -96,13 +96,15 @@ func (f actionFinder) ofAgent(a *placement.Status) api.Actions {
 	s := f.v.Hold(a.Host)
 	isPermanent := func(h hold.Hold) bool { return h.IsUsers() && h.Expiry() == 0 }
 	isFrozen := !s.Has(hold.Drain) && slices.ContainsFunc(s.Holds, isPermanent) // a freeze would end a drain
-	isEmptied := s.Phase == hold.Drained && s.Kind() != hold.Maintenance        // until then, it may get a deadline
+	isVacated := s.Phase == hold.Drained && s.Kind() != hold.Maintenance        // until then, it may get a deadline
 	isPresent := a.ID != ""                                                     // a held machine may be gone
 	return f.permitted(states{
 		"freeze-agents":       isPresent && !isFrozen,
-		"drain-agents":        isPresent && !isEmptied,
-		"decommission-agents": isPresent && !(isEmptied && s.Kind() == hold.Decommission),
+		"drain-agents":        isPresent && !isVacated,
+		"decommission-agents": isPresent && !(isVacated && s.Kind() == hold.Decommission),
 		"activate-agents":     s.IsHeldByUser(),
+		"dedicate-agents":     true,
+		"undedicate-agents":   f.v.Dedication(a.Host) != nil,
 	}, f.withoutObject)
 }
 

@@ -98,6 +98,8 @@ func agentObject() actionObject {
 		"drain-agents":        "POST /v1/agents/drain" + host + `,"deadline":"1h"}`,
 		"decommission-agents": "POST /v1/agents/decommission" + host + "}",
 		"activate-agents":     "POST /v1/agents/activate" + host + "}",
+		"dedicate-agents":     "POST /v1/agents/dedicate" + host + `,"jobs":["web/*/*"]}`,
+		"undedicate-agents":   "POST /v1/agents/undedicate" + host + "}",
 	}}
 }
 
@@ -284,6 +286,15 @@ var actionStates = map[string]func(w *world) actionObject{
 	"agent":         func(*world) actionObject { return agentObject() },
 	"frozen agent":  func(w *world) actionObject { return w.perform(agentObject(), "freeze-agents") },
 	"drained agent": func(w *world) actionObject { return w.perform(agentObject(), "drain-agents") },
+	"dedicated agent": func(w *world) actionObject {
+		w.dedicate("host-1", "ml/*/*")
+		return agentObject()
+	},
+	"agent with a dedicated attribute": func(w *world) actionObject {
+		w.addAgents(agentWith("2"))
+		w.dedicate("rack=r1", "ml/*/*")
+		return agentObject()
+	},
 	"agent with a stuck drain": func(w *world) actionObject {
 		w.put(actionsJob, site(""))
 		w.awaitDeployEnd(actionsJob, 1, api.DeploySucceeded)

@@ -53,7 +53,8 @@ func (w *world) acts(o actionObject, action, header string) (bool, response) {
 	if a.status >= 300 {
 		return false, a
 	}
-	if strings.HasSuffix(action, "-agents") { // their responses always report a change
+	isHold := strings.HasSuffix(action, "-agents") && !strings.HasSuffix(action, "dedicate-agents")
+	if isHold { // their responses always report a change
 		after := w.show(o, header).Hold
 		isSameState := before != nil && after != nil && before.State == after.State
 		return before != after && !(isSameState && (before.DrainedAt != "" || before.Deadline == after.Deadline)), a

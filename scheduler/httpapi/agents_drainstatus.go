@@ -23,10 +23,13 @@ func agentsAndHeldHosts(ctx context.Context, v *engine.View) (agents []placement
 		return nil, "", err
 	}
 	byHost := func(a placement.Status, host string) int { return strings.Compare(a.Host, host) }
+	isRegistered := func(a placement.Status) bool { return !a.Unregistered }
+	mayBeUnreported := note != "" || !slices.ContainsFunc(agents, isRegistered)
+	neighbors := placement.Neighbors{IsPartial: mayBeUnreported}
 	var gone []placement.Status
 	for host := range v.Holds {
 		if _, ok := slices.BinarySearchFunc(agents, host, byHost); !ok {
-			gone = append(gone, placement.Status{Host: host})
+			gone = append(gone, placement.Status{Host: host, Neighbors: neighbors})
 		}
 	}
 	if gone != nil {
@@ -40,6 +43,7 @@ func agentsAndHeldHosts(ctx context.Context, v *engine.View) (agents []placement
 // may see.
 func agentFor(ctx context.Context, v *engine.View, a *placement.Status, note string) api.Agent {
 	out := agentOf(v, a, note)
+	callerOf(ctx).addSetAside(&out, v, a)
 	s := v.Hold(a.Host)
 	if s.Phase == hold.Draining {
 		out.Hold.Leaving = leavingTasks(v, a.ID, callerOf(ctx).sees)

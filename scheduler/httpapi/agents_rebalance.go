@@ -9,7 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// rebalance evenly spreads the services that a caller names, or all that the caller may deploy.
+// rebalance moves the misplaced instances of the services that a caller names, or of all that the caller may deploy.
 func (s jobHandlers) rebalance(
 	ctx context.Context, _ *struct{}, in *api.RebalanceRequest,
 ) (*opResponse[api.Rebalanced], error) {
@@ -35,7 +35,7 @@ func (s jobHandlers) rebalance(
 	if err != nil {
 		return nil, err
 	}
-	out := api.Rebalanced{Moves: result.Moves, Began: !in.Plan && len(result.Moves) > 0}
+	out := api.Rebalanced{Moves: result.Moves, Began: result.Changed}
 	if out.Moves == nil {
 		out.Moves = []api.Move{}
 	}

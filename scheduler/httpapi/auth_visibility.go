@@ -68,6 +68,13 @@ func (c *caller) seesTeam(team string) bool {
 	})
 }
 
+// seesPattern reports whether c may see a job pattern: whether it is about jobs that c may read, or about all teams.
+func (c *caller) seesPattern(pattern string) bool {
+	team, stage, _ := api.JobKey(pattern).Split()
+	coversOwnStage := stage == "*" && c.seesTeam(team)
+	return team == access.AllTeams || coversOwnStage || c.sees(pattern)
+}
+
 // seesSecret reports whether c may see that a stored secret exists. Nobody may see its values.
 func (c *caller) seesSecret(name string) bool {
 	if parts := strings.Split(name, "/"); len(parts) == 2 {

@@ -18,7 +18,7 @@ type queueInput struct {
 	ReadParams
 	CPUs   float64 `query:"cpus" minimum:"0" maximum:"1024" doc:"CPUs of a new machine; by default those of the agent that it is modeled on"`
 	Memory string  `query:"memory" maxLength:"32" doc:"Memory of a new machine, such as 64GiB; by default that of the agent that it is modeled on"`
-	Like   string  `query:"like" maxLength:"255" doc:"Host name of an agent whose attributes a new machine has; by default the one that joined last"`
+	Like   string  `query:"like" maxLength:"255" doc:"Host name of an agent whose attributes and roles a new machine has; by default the newest that is open to all jobs"`
 	Within string  `query:"within" maxLength:"32" doc:"Time in which the queue is to be empty, from 1m to 24h; 10m by default"`
 }
 
@@ -49,9 +49,11 @@ func (s *handlerDeps) capacityState(v *engine.View) *capacity.State {
 func (s *handlerDeps) queueState(v *engine.View) *capacity.State {
 	state := s.capacityState(v)
 	var others []string
+	isSetAside := jobsOnSetAsideAgents(v)
 	v.Jobs("", func(r *record.Job) bool {
 		f := s.finder.FactsOf(v, r)
-		if f.Kind == api.KindService && f.Tasks.Pending+f.Tasks.Unreachable == 0 && !f.Pinned {
+		isSettled := f.Kind == api.KindService && f.Tasks.Pending+f.Tasks.Unreachable == 0
+		if isSettled && !f.Pinned && !isSetAside[r.Key] {
 			state.Settled = state.Settled.Plus(f.Requested).Plus(v.Observed.Overhead.Times(f.Placed))
 		} else {
 			others = append(others, r.Key)
@@ -67,8 +69,22 @@ func (s *handlerDeps) queueState(v *engine.View) *capacity.State {
 	return state
 }
 
+// jobsOnSetAsideAgents returns the jobs that may have tasks outside the shared capacity.
+func jobsOnSetAsideAgents(v *engine.View) map[string]bool {
+	jobs := map[string]bool{}
+	for i := range v.Observed.Agents {
+		if a := &v.Observed.Agents[i]; capacity.IsSetAside(a) {
+			v.AgentTasks(a.ID, "", func(t *record.Task) bool {
+				jobs[t.Job] = true
+				return true
+			})
+		}
+	}
+	return jobs
+}
+
 // newMachine returns a hypothetical machine modeled on the agent at host or, if host is "", on the agent that joined
-// last, preferring usable ones. It returns nil if there is no such agent.
+// last, preferring usable and shared ones. It returns nil if there is no such agent.
 func newMachine(v *engine.View, host string) *placement.Status {
 	lastJoined := func(matches func(*placement.Status) bool) (found *placement.Status) {
 		joined := int64(-1)
@@ -80,19 +96,24 @@ func newMachine(v *engine.View, host string) *placement.Status {
 		}
 		return found
 	}
-	found := lastJoined(func(a *placement.Status) bool {
-		return a.Host == host || host == "" && a.UnschedulableReason() == ""
-	})
-	if found == nil && host == "" { // all are held or unreachable
-		found = lastJoined(func(a *placement.Status) bool { return a.Total != placement.Amounts{} })
+	isUsable := func(a *placement.Status) bool { return a.UnschedulableReason() == "" }
+	hasSize := func(a *placement.Status) bool { return a.Total != placement.Amounts{} }
+	var found *placement.Status
+	if host != "" {
+		found = lastJoined(func(a *placement.Status) bool { return a.Host == host })
+	} else {
+		found = cmp.Or(
+			lastJoined(func(a *placement.Status) bool { return capacity.IsShared(a) && isUsable(a) }),
+			lastJoined(func(a *placement.Status) bool { return capacity.IsShared(a) && hasSize(a) }),
+			lastJoined(isUsable), lastJoined(hasSize))
 	}
 	if found == nil {
 		return nil
 	}
-	return &placement.Status{
-		ID: "new", Host: "new", Attributes: found.Attributes, Total: found.Total, Active: true, Images: found.Images,
-		TotalPorts: found.TotalPorts,
-	}
+	machine := capacity.Emptied(found)
+	machine.ID, machine.Host = "new", "new"
+	machine.Dedications = dedicationsOf(v, machine) // without that of the model's host
+	return machine
 }
 
 // defaultHorizon is how far ahead capacity estimates reach by default.
@@ -137,12 +158,14 @@ func (s clusterHandlers) getQueue(ctx context.Context, v *engine.View, in *queue
 			Images: placement.Images{Mesos: full, Docker: full},
 		}
 	}
+	size := machine.Total
 	if in.CPUs != 0 {
-		machine.Total.CPUs = int64(in.CPUs * 1000)
+		size.CPUs = int64(in.CPUs * 1000)
 	}
 	if memory != 0 {
-		machine.Total.Memory = int64(memory.Mebi() * 1000)
+		size.Memory = int64(memory.Mebi() * 1000)
 	}
+	machine = capacity.Resized(*machine, size)
 	q := capacity.Queue(s.queueState(v), machine, horizon.Milliseconds())
 	q.Machine, q.Within, q.Like = resources(machine.Total), api.Duration(horizon), in.Like
 	for i := range v.Observed.Agents {

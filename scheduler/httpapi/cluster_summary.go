@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/attention"
+	"github.com/perigee-sched/perigee/scheduler/query/capacity"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -100,10 +101,7 @@ func (r *agentTotals) add(a *placement.Status) {
 	case a.UnschedulableReason() != "":
 		r.agents.Barred++
 	default:
-		left := a.Total.Minus(a.Used)
-		r.free = r.free.Plus(placement.Amounts{
-			CPUs: max(left.CPUs, 0), Memory: max(left.Memory, 0), Disk: max(left.Disk, 0),
-		})
+		r.free = r.free.Plus(capacity.Free(a))
 	}
 }
 

@@ -128,7 +128,8 @@ func knownAgents(ctx context.Context, v *engine.View) (agents []placement.Status
 		return true
 	})
 	v.Agents(func(a *record.Agent) bool {
-		agents = append(agents, placement.Status{ID: a.Id, Host: a.Host, Tasks: tasks[a.Id], Active: true})
+		agents = append(agents, placement.Status{ID: a.Id, Host: a.Host, Tasks: tasks[a.Id], Active: true,
+			Neighbors: placement.Neighbors{IsPartial: true}})
 		return true
 	})
 	reason := fallbackReason(ctx)

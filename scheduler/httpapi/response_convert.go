@@ -226,7 +226,7 @@ func taskDiagnosis(c *caller, r *record.Task) api.Diagnosis {
 func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 	out := api.Agent{
 		ID: a.ID, Host: a.Host, URL: a.URL, Tasks: a.Tasks, Total: resources(a.Total), Used: resources(a.Used),
-		Offered: resources(a.Offered), WaitingExecutors: a.Lingering, Note: note,
+		Offered: resources(a.Offered), WaitingExecutors: a.Lingering, Note: note, Others: othersOn(a),
 	}
 	if note == "" {
 		out.Barred, out.NoImages = a.UnschedulableReason(), a.Images.NoImages()

@@ -126,7 +126,9 @@ func (r routes) cluster() {
 		perm: reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getQueue)
 	read(r, operation{id: "list-idle-agents", route: "GET /v1/idle-agents",
 		summary: "List the agents that the cluster can spare, in the order in which to remove them",
-		perm:    reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getIdleAgents)
+		description: "It never lists an agent that is dedicated, that has a reservation for another role or a " +
+			"persistent volume, or on which other frameworks may have tasks.",
+		perm: reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getIdleAgents)
 	read(r, operation{id: "get-waste", route: "GET /v1/usage/waste",
 		summary: "List the jobs that request much more than they use, with suggested resources",
 		description: "Services are judged by the last 7 days, once they have been measured for 10 minutes. Other " +
@@ -164,7 +166,8 @@ func (r routes) cluster() {
 		description: "Begins immediately, and warns of jobs whose images or artifacts are gone. " +
 			"Instances of services are replaced elsewhere first, " +
 			"as far as their jobs allow. Runs may end; tasks that still run at the deadline are stopped, " +
-			"and runs are retried elsewhere. An agent without tasks is drained.",
+			"and runs are retried elsewhere. An agent without Perigee's tasks is drained, " +
+			"and its `others.remains` says what other frameworks still have there.",
 		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
 		agents.drainAgents)
 	write(r, operation{id: "decommission-agents", route: "POST " + agentsPath + "/decommission",
@@ -178,6 +181,23 @@ func (r routes) cluster() {
 			"if it has none, its other holds. Agents that are still held are named in `warnings` instead of `hosts`.",
 		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
 		agents.activateAgents)
+	read(r, operation{id: "list-dedications", route: "GET /v1/dedications",
+		summary:     "List the dedications of agents, with their hosts",
+		description: "It includes those that follow from the attribute `dedicated`.",
+		perm:        reader(ofAnyTeam), servedBy: leaderFirst}, agents.listDedications)
+	write(r, operation{id: "dedicate-agents", route: "POST " + agentsPath + "/dedicate",
+		summary: "Set agents aside for some jobs",
+		description: "Replaces the earlier dedication of the same hosts or attributes. A host's own dedication " +
+			"replaces those of its attributes. `host=NAME` is a machine that may not have joined yet. " +
+			"Tasks that are already there keep running.",
+		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
+		agents.dedicateAgents)
+	write(r, operation{id: "undedicate-agents", route: "POST " + agentsPath + "/undedicate",
+		summary: "End dedications of agents",
+		description: "Agents that are still dedicated are named in `warnings` instead of `hosts`. " +
+			"A host that is only dedicated through an attribute is a conflict.",
+		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
+		agents.undedicateAgents)
 	write(r, operation{id: "check-sources", route: "POST /v1/sources/check",
 		summary: "Check that the images and artifacts of current deploys still exist",
 		description: "Waits at most 10 seconds, or 2 for selected agents; slower checks continue. " +
@@ -189,9 +209,10 @@ func (r routes) cluster() {
 		description: "The pull continues even if no client waits. Repeat the request until `state` is no " +
 			"longer `pulling`.",
 		perm: operator(ofCluster), extraStatuses: []int{http.StatusNotFound}}, agents.pullImage)
-	write(r, operation{id: "rebalance", route: "POST /v1/rebalance", summary: "Spread services evenly again",
-		description: "Moves one instance of each service at a time, replacements first. With `plan`, " +
-			"only lists the moves.",
+	write(r, operation{id: "rebalance", route: "POST /v1/rebalance",
+		summary: "Spread services evenly again, and move their instances off dedicated agents",
+		description: "Replacements start first. For the spread, one instance of each service moves at a time. " +
+			"With `plan`, only lists the moves.",
 		perm: deployer(ofAnyTeam), maxBody: maxSpecBody, optionalBody: true}, jobs.rebalance)
 
 	read(r, operation{id: "list-holds", route: "GET " + holdsPath,

@@ -15,7 +15,7 @@ import (
 
 // OfCluster returns the problems that belong to no job, repository or deploy group.
 func (s *Finder) OfCluster(v *engine.View) []api.Attention {
-	return slices.Concat(s.issuerProblems(v), s.userProblems(v), suspectProblems(v), s.exposures(v))
+	return slices.Concat(s.issuerProblems(v), s.userProblems(v), suspectProblems(v), roleProblems(v), s.exposures(v))
 }
 
 func (s *Finder) exposures(v *engine.View) []api.Attention {
@@ -40,6 +40,24 @@ func suspectProblems(v *engine.View) (all []api.Attention) {
 		}
 	}
 	return all
+}
+
+// roleProblems returns the problem that Mesos refuses further roles, if it does.
+func roleProblems(v *engine.View) []api.Attention {
+	const maxRolesNamed = 5
+	refusal := v.Observed.RoleRefusal
+	if len(refusal.Roles) == 0 {
+		return nil
+	}
+	roles := english.Agree(len(refusal.Roles), "role ", "roles ") + english.List(refusal.Roles, maxRolesNamed)
+	text := Message("Mesos has not accepted the "+roles, refusal.Reason)
+	return []api.Attention{{Reason: api.AttentionRolesRefused, Message: text, Diagnosis: api.Diagnosis{
+		Cause:       diagnose.Sentence(text),
+		Consequence: "Tasks with such a `mesos_role` stay pending.",
+		NextStep: "Allow the role in the masters' ACL `register_frameworks` or in their `--roles`, or remove it " +
+			"from `mesos.roles`. The scheduler retries every 30 s.",
+		Command: "perigee doctor",
+	}}}
 }
 
 // issuerProblems returns the issuer's problem, if it has one.

@@ -1,0 +1,106 @@
+package httpapi
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/dedication"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// dedicationsOf returns the dedications of an agent by the records, which a standby has too.
+func dedicationsOf(v *engine.View, a *placement.Status) dedication.Set {
+	return dedication.Of(v.Dedication, a.Host, a.Attributes.All)
+}
+
+// visibleDedication returns the API's form of a dedication, with the patterns that c may see.
+func (c *caller) visibleDedication(d *record.Dedication) api.Dedication {
+	out := api.Dedication{
+		Agents: d.Selector, Jobs: []string{}, Reason: d.Reason, By: d.By, At: record.OptionalTime(d.At),
+	}
+	for _, pattern := range d.Jobs {
+		if c.seesPattern(pattern) {
+			out.Jobs = append(out.Jobs, pattern)
+		}
+	}
+	return out
+}
+
+func (s agentHandlers) listDedications(
+	ctx context.Context, v *engine.View, _ *ReadParams,
+) (*opResponse[api.Page[api.Dedication]], error) {
+	agents, _, _ := knownAgents(ctx, v) // without agents, the stored ones are all
+	bySelector, hosts := map[string]*record.Dedication{}, map[string][]string{}
+	for d := range v.Dedications {
+		if len(d.Jobs) > 0 {
+			bySelector[d.Selector] = d
+		}
+	}
+	for i := range agents {
+		for _, d := range dedicationsOf(v, &agents[i]) {
+			bySelector[d.Selector] = d
+			hosts[d.Selector] = append(hosts[d.Selector], agents[i].Host)
+		}
+	}
+	all := make([]api.Dedication, len(bySelector))
+	for i, selector := range slices.Sorted(maps.Keys(bySelector)) {
+		all[i] = callerOf(ctx).visibleDedication(bySelector[selector])
+		all[i].Hosts = slices.Compact(hosts[selector])
+	}
+	return singlePage(all), nil
+}
+
+// addSetAside adds the dedications of an agent, its intruders and its further roles, as far as c may see them.
+func (c *caller) addSetAside(out *api.Agent, v *engine.View, a *placement.Status) {
+	for _, d := range dedicationsOf(v, a) {
+		out.Dedications = append(out.Dedications, c.visibleDedication(d))
+	}
+	for _, id := range a.Intruders {
+		t := v.Task(id)
+		if t == nil || t.State.Terminal() || !c.sees(t.Job) {
+			continue
+		}
+		intruder := api.Intruder{Task: t.Id, Job: t.Job, Run: t.Run, Leaves: describeDeparture(v, t)}
+		if t.Run == "" {
+			intruder.Instance = new(int(t.Instance))
+		}
+		out.Intruders = append(out.Intruders, intruder)
+	}
+	for _, r := range a.Roles {
+		if r.Role != "" {
+			out.Roles = append(out.Roles, api.RoleReservation{Role: r.Role, Resources: resources(r.Reserved())})
+		}
+	}
+}
+
+// describeDeparture says how an intruder leaves its agent.
+func describeDeparture(v *engine.View, t *record.Task) string {
+	switch {
+	case volumeUsedBy(v, t) != nil:
+		return "stays with its volume, and may restart here"
+	case t.StopAt != 0:
+		return "is stopping"
+	case t.Run != "":
+		return "runs until it ends"
+	case t.Pin != "":
+		return "stops at its next restart or deploy, since its job is per-agent"
+	case t.Replace:
+		return "is being replaced"
+	}
+	return "moves with `perigee rebalance`, or with a drain"
+}
+
+// othersOn returns what other frameworks have on an agent, or nil.
+func othersOn(a *placement.Status) *api.OtherFrameworks {
+	n := a.Neighbors
+	n.IsPartial = n.IsPartial || a.Unregistered // Mesos has yet to report it
+	remains := n.Remains()
+	if remains == "" && len(n.Roles) == 0 {
+		return nil
+	}
+	return &api.OtherFrameworks{Used: resources(n.Used), Volumes: n.Volumes, ReservedFor: n.Roles, Remains: remains}
+}
