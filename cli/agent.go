@@ -17,7 +17,7 @@ import (
 
 func agentNoun(a *app) *cobra.Command {
 	show := verb{use: "show HOST", short: "Show an agent with its tasks", args: cobra.ExactArgs(1)}
-	return noun("agent", "List, show and drain agents",
+	return noun("agent", "List, show, drain and dedicate agents",
 		append(maintenanceCommands(a), agentListCommand(a), show.of(selectAgentsCommand(a, true)))...)
 }
 
@@ -26,6 +26,7 @@ func agentListCommand(a *app) *cobra.Command { return selectAgentsCommand(a, fal
 func maintenanceCommands(a *app) []*cobra.Command {
 	return []*cobra.Command{
 		freezeCommand(a), drainCommand(a), decommissionCommand(a), activateCommand(a), idleCommand(a),
+		dedicateCommand(a), undedicateCommand(a), dedicationsCommand(a),
 	}
 }
 
@@ -75,7 +76,8 @@ func selectAgentsCommand(a *app, details bool) *cobra.Command {
 	c.Flags().StringArrayVar(&f.where, "where", nil,
 		"only agents that meet a condition, such as 'kernel != v6.1'; repeat it to require several conditions")
 	c.Flags().BoolVar(&f.held, "held", false, "only agents that are frozen, drained or decommissioned")
-	c.Flags().BoolVarP(&watching, "watch", "w", false, "wait until the drained agents in the list are empty")
+	c.Flags().BoolVarP(&watching, "watch", "w", false,
+		"wait until Perigee's tasks have left the drained agents in the list")
 	durationVar(c, &timeout, "timeout", 0, "stop watching after this time")
 	return c
 }
@@ -93,15 +95,13 @@ func listAgents(o *output, agents []api.Agent, emptyMsg string) error {
 		func(g api.Agent) []string {
 			switch {
 			case g.Gone:
-				return columns(g.Host, "", "", "", "", "", "", "", g.ID, "gone; "+holdNote(o, &g))
+				return columns(g.Host, "", "", "", "", "", "", "", g.ID, "gone; "+agentNote(o, &g))
 			case g.Note != "":
-				return columns(g.Host, "?", "?", "?", "?", "?", fmt.Sprint(g.Tasks), "?", g.ID, holdNote(o, &g))
+				return columns(g.Host, "?", "?", "?", "?", "?", fmt.Sprint(g.Tasks), "?", g.ID, agentNote(o, &g))
 			}
 			return columns(g.Host, formatPairs(g.Attributes), formatNumber(g.Total.CPUs), formatSize(g.Total.Memory),
 				formatSize(g.Total.Disk), fmt.Sprint(g.Total.GPUs),
-				fmt.Sprint(g.Tasks), formatOffered(&g), g.ID,
-				cmp.Or(holdNote(o, &g), prefixed("no new tasks: ", g.Barred), prefixed("suspect: ", g.Suspect),
-					describeIdleExecutors(&g)))
+				fmt.Sprint(g.Tasks), formatOffered(&g), g.ID, agentNote(o, &g))
 		})
 	if err != nil || o.isJSON() || len(agents) == 0 {
 		return err
@@ -113,6 +113,13 @@ func listAgents(o *output, agents []api.Agent, emptyMsg string) error {
 		fmt.Fprintf(o.Err, "?: %s\n", agents[0].Note)
 	}
 	return nil
+}
+
+// agentNote returns the note about an agent in a list, or "".
+func agentNote(o *output, g *api.Agent) string {
+	state := cmp.Or(holdNote(o, g), prefixed("no new tasks: ", g.Barred), prefixed("suspect: ", g.Suspect),
+		describeIdleExecutors(g))
+	return joinNonEmpty("; ", state, setAsideNote(g))
 }
 
 // agentStatus is the output of -o json for one machine.
@@ -142,6 +149,7 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 	facts.addField("total", cmp.Or(g.Note, fmt.Sprintf("%s cpus, %s of memory, %s of disk%s",
 		formatNumber(g.Total.CPUs), formatSize(g.Total.Memory), formatSize(g.Total.Disk), gpuSuffix(g.Total))))
 	facts.addField("on offer", cmp.Or(formatOffered(g), "-"))
+	addSetAside(facts, g)
 	facts.addField("no new tasks", g.Barred)
 	facts.addField("suspect", g.Suspect)
 	facts.addField("no images", g.NoImages)
@@ -171,7 +179,12 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 	facts.print()
 	o.println()
 	sortTasks(tasks)
-	printTasks(o, tasks, "No tasks.")
+	emptyMsg := "No tasks."
+	if g.Remains() != "" {
+		emptyMsg = "Perigee has no tasks here."
+	}
+	printTasks(o, tasks, emptyMsg)
+	printSection(o, g.Intruders, []string{"INTRUDER", "NOTE"}, intruderRow)
 	if len(g.Reservations) > 0 {
 		o.println()
 		printList(o, g.Reservations, "", []string{"RESERVED FOR", "VOLUME", "STATE", "CPUS", "MEMORY", "DISK", "PORTS"},

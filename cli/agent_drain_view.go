@@ -17,13 +17,14 @@ import (
 // summaries of the remaining tasks.
 const stuckAfter = 30 * time.Second
 
-// drainView shows how machines become empty. On a terminal it shows the remaining tasks and what they
+// drainView shows how tasks leave machines. On a terminal it shows the remaining tasks and what they
 // wait for. Elsewhere it prints lines about machines, and about jobs that make no progress.
 type drainView struct {
 	*output
 	screen *layout.Screen // nil without a terminal
 	total  int            // number of machines
 	empty  int            // number of machines that are or were empty
+	shared int            // number of drained machines on which other frameworks remain
 
 	// Only for printing lines:
 	started       map[string]bool // machines that have started to drain
@@ -118,7 +119,7 @@ func activationHint(agents []api.Agent) string {
 			func(g api.Agent) bool { return g.Hold == nil || !g.Hold.Waits || g.Hold.State != api.AgentDraining }) {
 		return ""
 	}
-	return fmt.Sprintf("%s %s for their turn, which comes when empty ones are activated",
+	return fmt.Sprintf("%s %s for their turn, which comes when drained ones are activated",
 		english.Count(len(agents), "machine"), english.Verb(len(agents), "wait"))
 }
 
@@ -139,6 +140,9 @@ func (v *drainView) frame(agents []api.Agent, width, height int) []string {
 		}
 	}
 	head := []string{fmt.Sprintf("%d of %s empty", v.empty, english.Count(v.total, "machine"))}
+	if v.shared > 0 {
+		head[0] += ", " + describeShared(v.shared)
+	}
 	if queued > 0 {
 		head[0] += fmt.Sprintf(", %d %s for their turn", queued, english.Verb(queued, "wait"))
 	}

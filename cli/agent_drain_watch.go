@@ -14,21 +14,22 @@ import (
 	"github.com/perigee-sched/perigee/cli/exit"
 )
 
-// drainWatch waits until machines have no tasks left.
+// drainWatch waits until Perigee's tasks have left machines.
 type drainWatch struct {
 	*output
 	watch         *await.Watch
 	view          drainView
-	hosts         map[string]bool // machines that may still have tasks
-	emptied       []string        // machines that have become empty
-	mustStayEmpty bool            // whether the user may switch them off together, after the wait
-	notEmpty      []string        // machines whose drain has ended too early
+	hosts         map[string]bool   // machines that may still have tasks
+	vacated       map[string]string // machines that the tasks have left, with what other frameworks had there then
+	mustStayEmpty bool              // whether the user may switch them off together, after the wait
+	notEmpty      []string          // machines whose drain has ended too early
 }
 
 // openDrainWatch starts watching machines. It misses no event after it returns.
 func openDrainWatch(ctx context.Context, o *output, c *client.Client) (*drainWatch, error) {
 	w, err := await.Open(ctx, c, client.EventFilter{Type: "agent.drained,agent.activated,agent.frozen"})
-	return &drainWatch{output: o, watch: w, view: drainView{output: o}, hosts: map[string]bool{}}, err
+	return &drainWatch{output: o, watch: w, view: drainView{output: o}, hosts: map[string]bool{},
+		vacated: map[string]string{}}, err
 }
 
 func (l *drainWatch) close() { l.watch.Close() }
@@ -42,13 +43,13 @@ func (l *drainWatch) expect(hosts []string) {
 	l.view.screen = newScreen(l.output)
 }
 
-// await waits until all machines are empty. It returns an error if a machine was activated before that,
+// await waits until all machines are drained. It returns an error if a machine was activated before that,
 // because the user must not switch it off.
 func (l *drainWatch) await(ctx context.Context, timeout time.Duration) error {
 	waitCtx, cancel := await.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := l.follow(waitCtx)
-	if err == nil && l.mustStayEmpty && len(l.emptied) > 1 {
+	if err == nil && l.mustStayEmpty && len(l.vacated) > 1 {
 		err = l.confirmEmpty(waitCtx)
 	}
 	l.view.screen.Close()
@@ -65,19 +66,19 @@ func (l *drainWatch) await(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// follow shows the state of the machines and processes their events, until all are empty or active.
+// follow shows the state of the machines and processes their events, until all are drained or active.
 func (l *drainWatch) follow(ctx context.Context) error {
 	var lastPoll time.Time
 	for len(l.hosts) > 0 {
-		// At most once a second, since many machines may become empty together.
+		// At most once a second, since many machines may be vacated together.
 		if l.now().Sub(lastPoll) >= time.Second {
 			agents, err := l.poll(ctx)
 			if err != nil {
 				return err
 			}
-			for _, g := range agents { // a repeated drain has no event for machines that are empty already
-				if h := g.Hold; h != nil && h.DrainedAt != nil {
-					l.markEmpty(ctx, g.Host, *h.DrainedAt)
+			for _, g := range agents { // a repeated drain has no event for machines that are drained already
+				if g.IsDrained() {
+					l.markVacated(ctx, g.Host, *g.Hold.DrainedAt, g.Remains())
 				}
 			}
 			lastPoll = l.now()
@@ -91,7 +92,7 @@ func (l *drainWatch) follow(ctx context.Context) error {
 			err = l.catchUp(ctx)
 		case e == nil || !l.hosts[e.Data.Host]:
 		case shortType(e) == "agent.drained":
-			l.markEmpty(ctx, e.Data.Host, e.Time)
+			l.markVacated(ctx, e.Data.Host, e.Time, e.Data.Reason)
 		case shortType(e) == "agent.frozen":
 			l.markAborted(e.Data.Host, e.Time, "frozen", e.Data.Message)
 		default:
@@ -139,40 +140,53 @@ func (l *drainWatch) catchUp(ctx context.Context) error {
 	return err
 }
 
-// confirmEmpty finds the empty machines that have returned to service during the wait for the others.
+// confirmEmpty finds the drained machines that have returned to service during the wait for the others, or that other
+// frameworks have begun to use.
 func (l *drainWatch) confirmEmpty(ctx context.Context) error {
 	agents, err := l.fetch(ctx)
 	for _, g := range agents {
-		isEmpty := g.Hold != nil && g.Hold.DrainedAt != nil
-		if !isEmpty && slices.Contains(l.emptied, g.Host) {
+		remained, wasVacated := l.vacated[g.Host]
+		if !wasVacated {
+			continue
+		}
+		if !g.IsDrained() {
 			l.notEmpty = append(l.notEmpty, g.Host)
-			l.view.line(l.now(), "%s was empty, but may have tasks again", g.Host)
+			l.view.line(l.now(), "%s was drained, but may have tasks again", g.Host)
+		} else if remained == "" && g.Remains() != "" {
+			l.view.line(l.now(), "do not switch %s off: by now, %s", g.Host, g.Remains())
 		}
 	}
 	return err
 }
 
-// reconcile removes machines that are empty or active from the list to wait for.
+// reconcile removes machines that are drained or active from the list to wait for.
 func (l *drainWatch) reconcile(ctx context.Context, agents []api.Agent) {
-	held := map[string]*api.AgentHold{}
+	byHost := map[string]api.Agent{}
 	for _, g := range agents {
-		held[g.Host] = g.Hold
+		byHost[g.Host] = g
 	}
 	for _, host := range slices.Sorted(maps.Keys(l.hosts)) {
-		switch h := held[host]; {
+		g := byHost[host]
+		switch h := g.Hold; {
 		case h == nil:
 			l.markAborted(host, l.now(), "activated", "")
 		case h.State == api.AgentFrozen:
 			l.markAborted(host, l.now(), "frozen", h.Reason)
-		case h.DrainedAt != nil:
-			l.markEmpty(ctx, host, *h.DrainedAt)
+		case g.IsDrained():
+			l.markVacated(ctx, host, *h.DrainedAt, g.Remains())
 		}
 	}
 }
 
-func (l *drainWatch) markEmpty(ctx context.Context, host string, at time.Time) {
+// markVacated records that Perigee's tasks have left a machine. remains is what other frameworks have there, or "".
+func (l *drainWatch) markVacated(ctx context.Context, host string, at time.Time, remains string) {
 	delete(l.hosts, host)
-	l.emptied = append(l.emptied, host)
+	l.vacated[host] = remains
+	if remains != "" {
+		l.view.shared++
+		l.view.line(at, "Perigee's tasks have left %s; %s", host, remains)
+		return
+	}
 	l.view.empty++
 	volumes, err := l.watch.Client().Volumes(ctx, client.VolumeFilter{Host: host, Limit: 1})
 	switch {
@@ -186,7 +200,7 @@ func (l *drainWatch) markEmpty(ctx context.Context, host string, at time.Time) {
 	}
 }
 
-// markAborted records that a machine was activated or frozen, as verb says, before it was empty.
+// markAborted records that a machine was activated or frozen, as verb says, before its tasks had left.
 func (l *drainWatch) markAborted(host string, at time.Time, verb, reason string) {
 	delete(l.hosts, host)
 	l.notEmpty = append(l.notEmpty, host)

@@ -187,7 +187,7 @@ func TestDrainView_Frame(t *testing.T) {
 	queued := drainingAgents(3)
 	queued[0].Hold.Waits = true
 	require.Contains(t, v.frame(queued, 120, 24),
-		"1 machine waits for their turn, which comes when empty ones are activated")
+		"1 machine waits for their turn, which comes when drained ones are activated")
 }
 
 // TestDrainView_Log checks that there is one line for each machine, and one for a job that makes no

@@ -14,10 +14,11 @@ import (
 
 // agentFilter selects the agents in a list.
 type agentFilter struct {
-	names      []string // hosts, IDs and areas such as rack=r1
-	where      []string
-	held       bool
-	conditions []constraint.Constraint
+	names         []string // hosts, IDs and areas such as rack=r1
+	where         []string
+	held          bool
+	allowsUnknown bool // names may match no agent
+	conditions    []constraint.Constraint
 }
 
 // parse parses the conditions in where.
@@ -35,16 +36,18 @@ func (f *agentFilter) parse() error {
 // agentAttributes exposes an agent's attributes, including its host name, to constraints.
 type agentAttributes struct{ *api.Agent }
 
+func isHostAttribute(name string) bool { return name == "host" || name == "hostname" }
+
 // Attribute implements constraint.Attributes.
 func (g agentAttributes) Attribute(name string) (string, bool) {
-	if name == "host" || name == "hostname" {
+	if isHostAttribute(name) {
 		return g.Host, true
 	}
 	value, ok := g.Attributes[name]
 	return value, ok
 }
 
-// apply returns the selected agents. A name that matches no agent is an error.
+// apply returns the selected agents. A name that matches no agent is an error, unless that is allowed.
 func (f *agentFilter) apply(agents []api.Agent) (selected []api.Agent, err error) {
 	var attributes []string
 	for _, g := range agents {
@@ -71,7 +74,7 @@ func (f *agentFilter) apply(agents []api.Agent) (selected []api.Agent, err error
 		}
 	}
 	for _, name := range f.names {
-		if !found[name] {
+		if !found[name] && !f.allowsUnknown {
 			return nil, unknownAgentError(name, agents)
 		}
 	}
@@ -80,7 +83,8 @@ func (f *agentFilter) apply(agents []api.Agent) (selected []api.Agent, err error
 
 // unknownAgentError returns an error for a name that matches no agent.
 func unknownAgentError(name string, agents []api.Agent) error {
-	if verb := nearest.Name(name, []string{"freeze", "drain", "decommission", "activate"}); verb != "" {
+	verbs := []string{"freeze", "drain", "decommission", "activate", "dedicate", "undedicate", "dedications"}
+	if verb := nearest.Name(name, verbs); verb != "" {
 		return exit.NotFoundf("there is no agent %s: did you mean `perigee agent %s`?", name, verb)
 	}
 	if strings.Contains(name, "=") {

@@ -24,7 +24,9 @@ func describeHold(o *output, g *api.Agent) string {
 		return ""
 	case h.Waits:
 		parts = append(parts, cmp.Or(h.Blocked, "waits for its turn"))
-	case h.DrainedAt != nil:
+	case g.IsDrained() && g.Remains() != "":
+		parts = append(parts, "Perigee's tasks left "+o.ago(*h.DrainedAt)+" ago")
+	case g.IsDrained():
 		parts = append(parts, "empty for "+o.ago(*h.DrainedAt))
 	case h.State != api.AgentFrozen:
 		parts = append(parts, english.Count(len(h.Leaving), "task")+" left"+prefixed(", ", h.Blocked))
@@ -65,13 +67,15 @@ func holdNote(o *output, g *api.Agent) string {
 
 // summarizeDrains summarizes the progress of all drains, or returns "".
 func summarizeDrains(agents []api.Agent) string {
-	var empty, leaving, tasks, queued int
+	var empty, shared, leaving, tasks, queued int
 	for _, g := range agents {
 		switch h := g.Hold; {
 		case h == nil || h.State == api.AgentFrozen:
 		case h.Waits:
 			queued++
-		case h.DrainedAt != nil:
+		case g.IsDrained() && g.Remains() != "":
+			shared++
+		case g.IsDrained():
 			empty++
 		default:
 			leaving++
@@ -82,6 +86,9 @@ func summarizeDrains(agents []api.Agent) string {
 	if empty > 0 {
 		parts = append(parts, fmt.Sprintf("%d empty", empty))
 	}
+	if shared > 0 {
+		parts = append(parts, describeShared(shared))
+	}
 	if leaving > 0 {
 		parts = append(parts, fmt.Sprintf("%d with %s left", leaving, english.Count(tasks, "task")))
 	}
@@ -91,7 +98,10 @@ func summarizeDrains(agents []api.Agent) string {
 	return prefixed("Drained agents: ", strings.Join(parts, ", "))
 }
 
-// watchDrains waits until the selected machines that are being drained are empty.
+// describeShared counts drained machines on which other frameworks have or may have something.
+func describeShared(n int) string { return fmt.Sprintf("%d shared with other frameworks", n) }
+
+// watchDrains waits until Perigee's tasks have left the selected machines that are being drained.
 func watchDrains(ctx context.Context, o *output, c *client.Client, f *agentFilter, timeout time.Duration) error {
 	l, err := openDrainWatch(ctx, o, c)
 	if err != nil {

@@ -108,7 +108,8 @@ func drainCommand(a *app) *cobra.Command {
 instances start first, and as many instances keep serving as its job wants (availability).
 Runs may finish; tasks that remain at the --deadline are stopped, and runs are repeated elsewhere.
 
-Waits until no tasks are left. The machines can then be switched off. Press Ctrl-C to stop
+Waits until Perigee's tasks have left. It then says whether a machine can be switched off, or
+what other frameworks still have there; the exit status is 0 in both cases. Press Ctrl-C to stop
 waiting; the drain continues, and ` + "`perigee agent list --watch`" + ` waits again.
 
 With --batch, the next agent is drained once an earlier one is active again.`,
@@ -120,15 +121,15 @@ With --batch, the next agent is drained once an earlier one is active again.`,
 func decommissionCommand(a *app) *cobra.Command {
 	return drainingCommand(a, &cobra.Command{
 		Use: "decommission [HOST...]", Short: "Drain agents permanently",
-		Long: `Drains agents permanently, and reports when their machines can be switched off. They get no new
-tasks until another agent registers under their host name.
+		Long: `Drains agents permanently. They get no new tasks until another agent registers under their host
+name. It reports when a machine can be switched off, or what other frameworks still have there.
 
-With --batch, the next agent is drained once an earlier one is empty.`,
+With --batch, the next agent is drained once Perigee's tasks have left an earlier one.`,
 		Example: "  perigee agent decommission --where generation=m3 --batch 10 --reason 'new hardware'",
 	}, "being decommissioned", (*client.Client).DecommissionAgents)
 }
 
-// drainingCommand sets up c to apply a hold to agents and wait until they are empty.
+// drainingCommand sets up c to apply a hold to agents and wait until Perigee's tasks have left them.
 func drainingCommand(a *app, c *cobra.Command, state string, hold agentsRequest) *cobra.Command {
 	var f holdFlags
 	c.ValidArgsFunction = completeAgents(a)
@@ -153,7 +154,7 @@ func drainingCommand(a *app, c *cobra.Command, state string, hold agentsRequest)
 			return err
 		}
 		l.expect(hosts)
-		l.mustStayEmpty = f.batch == 0 // batches advance when empty machines are activated
+		l.mustStayEmpty = f.batch == 0 // batches advance when drained machines are activated
 		return l.await(cmd.Context(), f.timeout)
 	})
 	f.add(c, c.Name())
@@ -164,7 +165,7 @@ func drainingCommand(a *app, c *cobra.Command, state string, hold agentsRequest)
 	durationVar(c, &f.deadline, "deadline", 0, "stop the remaining tasks after this time, such as 1h")
 	addUncheckedFlag(c, &f.unchecked)
 	c.Flags().IntVar(&f.batch, "batch", 0, "drain at most this many agents at a time (default: all)")
-	c.Flags().BoolVarP(&f.wait, "wait", "w", true, "wait until the agents are empty")
+	c.Flags().BoolVarP(&f.wait, "wait", "w", true, "wait until Perigee's tasks have left the agents")
 	c.Flags().BoolVar(&f.detach, "detach", false, "do not wait")
 	durationVar(c, &f.timeout, "timeout", 0, "stop waiting after this time; the drain continues")
 	c.MarkFlagsMutuallyExclusive("wait", "detach")
@@ -191,15 +192,14 @@ activate it again. For an area, such as a rack, ends only the holds that were re
 
 // confirmMajority asks for confirmation on a terminal before most agents stop getting new tasks, since a
 // condition may select more agents than intended.
-func confirmMajority(a *app, cmd *cobra.Command, c *client.Client, f *holdFlags, r api.AgentsRequest) error {
-	if f.yes || !a.canAsk() {
+func confirmMajority(a *app, cmd *cobra.Command, c *client.Client, yes bool, filter agentFilter) error {
+	if yes || !a.canAsk() {
 		return nil
 	}
 	agents, err := c.Agents(cmd.Context())
 	if err != nil {
 		return err
 	}
-	filter := agentFilter{names: r.Agents, where: r.Where}
 	if err := filter.parse(); err != nil {
 		return err
 	}
@@ -224,6 +224,17 @@ func confirmMajority(a *app, cmd *cobra.Command, c *client.Client, f *holdFlags,
 // maxHostsNamed is the maximum number of agents to list by name.
 const maxHostsNamed = 10
 
+// printHostStates says that machines are in a state, by name unless they are many.
+func printHostStates(o *output, hosts []string, state string) {
+	if len(hosts) > maxHostsNamed {
+		o.printf("%s are %s.\n", english.Count(len(hosts), "agent"), state)
+		return
+	}
+	for _, host := range hosts {
+		o.printf("%s is %s.\n", host, state)
+	}
+}
+
 // holdAgents changes the state of agents, prints the result, and returns their hosts.
 func holdAgents(
 	a *app, cmd *cobra.Command, c *client.Client, f *holdFlags, args []string, state string, hold agentsRequest,
@@ -234,7 +245,7 @@ func holdAgents(
 	}
 	areas := slices.DeleteFunc(slices.Clone(r.Agents), func(name string) bool { return !strings.Contains(name, "=") })
 	if cmd.Name() != "activate" {
-		if err := confirmMajority(a, cmd, c, f, r); err != nil {
+		if err := confirmMajority(a, cmd, c, f.yes, agentFilter{names: r.Agents, where: r.Where}); err != nil {
 			return nil, err
 		}
 	}
@@ -253,16 +264,10 @@ func holdAgents(
 			state += untilSuffix(a.output, f.duration)
 		}
 		n := len(changed.Hosts)
-		inBatches := f.batch > 0 && f.batch < n
-		if inBatches {
-			state += fmt.Sprintf(", %d at a time", f.batch)
-		}
-		if inBatches || n > maxHostsNamed {
-			a.printf("%s are %s.\n", english.Count(n, "agent"), state)
+		if inBatches := f.batch > 0 && f.batch < n; inBatches {
+			a.printf("%s are %s, %d at a time.\n", english.Count(n, "agent"), state, f.batch)
 		} else {
-			for _, host := range changed.Hosts {
-				a.printf("%s is %s.\n", host, state)
-			}
+			printHostStates(a.output, changed.Hosts, state)
 		}
 		if len(areas) > 0 && (cmd.Name() == "freeze" || cmd.Name() == "drain") {
 			a.printf("The same applies to agents that join %s later.\n", strings.Join(areas, " or "))

@@ -48,9 +48,10 @@ Autoscalers poll --need every 30 seconds: it prints only the number of machines.
 			return a.showPart(q, extent, func() { printQueue(a.output, q) })
 		}),
 	}
-	c.Flags().Float64Var(&f.CPUs, "cpus", 0, "CPUs of a new machine; by default as the agent that joined last")
+	c.Flags().Float64Var(&f.CPUs, "cpus", 0, "CPUs of a new machine; by default as the newest shared agent")
 	c.Flags().StringVar(&memory, "memory", "", "memory of a new machine, such as 64GiB; likewise")
-	c.Flags().StringVar(&f.Like, "like", "", "host name of an agent whose attributes a new machine has; likewise")
+	c.Flags().StringVar(&f.Like, "like", "",
+		"host name of an agent whose attributes and roles a new machine has; likewise")
 	durationVar(c, &f.Within, "within", 0, "time in which the queue is to be empty; 10m by default")
 	c.Flags().BoolVar(&need, "need", false, "print only how many more machines are needed")
 	return c
@@ -115,9 +116,11 @@ func idleCommand(a *app) *cobra.Command {
 		Long: `Lists agents in the order in which to remove them: first those where nothing runs, then
 those whose runs end soonest, then those whose services move. It leaves out agents that are
 needed: for pending or running tasks, for new runs at the last hour's rate, and for
-services that could not be placed elsewhere or are spread over their racks.
+services that could not be placed elsewhere or are spread over their racks. It never names an
+agent that is dedicated, that has a reservation for another role or a persistent volume, or on
+which other frameworks may have tasks.
 
-'perigee agent decommission HOST' then moves its tasks, and reports when the machine
+'perigee agent decommission HOST' then moves its tasks, and reports whether the machine
 may be switched off.`,
 		Example: "  perigee agent idle\n  perigee agent decommission $(perigee agent idle --quiet --limit 1)",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {

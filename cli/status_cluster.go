@@ -114,7 +114,7 @@ func formatCapacity(c api.Capacity) string {
 }
 
 // drainCounts counts the drained agents in a place.
-type drainCounts struct{ total, empty int }
+type drainCounts struct{ total, empty, shared int }
 
 // drainsByPlace returns the number of drained agents for each value of the summary's attribute.
 func drainsByPlace(ctx context.Context, c *client.Client, s *api.Summary) (map[string]drainCounts, error) {
@@ -133,7 +133,10 @@ func drainsByPlace(ctx context.Context, c *client.Client, s *api.Summary) (map[s
 		value, _ := agentAttributes{&g}.Attribute(s.By)
 		d := places[value]
 		d.total++
-		if g.Hold.DrainedAt != nil {
+		switch {
+		case g.IsDrained() && g.Remains() != "":
+			d.shared++
+		case g.IsDrained():
 			d.empty++
 		}
 		places[value] = d
@@ -151,6 +154,9 @@ func placeNote(p api.Place, d drainCounts) string {
 	}
 	if d.total > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %d drained agents empty", d.empty, d.total))
+	}
+	if d.shared > 0 {
+		parts = append(parts, describeShared(d.shared))
 	}
 	return strings.Join(parts, "; ")
 }

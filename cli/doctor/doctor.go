@@ -124,6 +124,7 @@ type doctor struct {
 	records          *journalRecords      // see readJournal
 	reachedMasters   []mesos.Master       // masters that responded
 	driver           *mesos.Driver        // nil without a reachable master
+	mesosOptions     mesos.Options        // of the driver
 	leader           string               // the leading master
 	user             string               // user of executors
 	visited          []mesos.ProbeResult  // nil if agents were not checked

@@ -33,6 +33,7 @@ func (d *doctor) checkFramework(ctx context.Context) []Finding {
 		return []Finding{d.registrationFailure(err)}
 	}
 	findings := []Finding{passed("Mesos accepts role %s%s", d.Config.Mesos.Role, d.principalSuffix())}
+	findings = append(findings, d.checkFurtherRoles(ctx)...)
 	quotas, err := d.driver.Quotas(ctx, d.leader)
 	if err != nil {
 		return findings // without permission to list agents, users see such problems once tasks are pending
@@ -41,6 +42,23 @@ func (d *doctor) checkFramework(ctx context.Context) []Finding {
 		if q.Used >= q.Limit {
 			findings = append(findings, warning("raise the quota of the role in Mesos",
 				"the quota of role %s is used up: no task can get more %s", q.Role, q.Resource))
+		}
+	}
+	return findings
+}
+
+// checkFurtherRoles registers a framework for each role of mesos.roles. Mesos would refuse several only as a whole.
+func (d *doctor) checkFurtherRoles(ctx context.Context) (findings []Finding) {
+	for _, role := range d.Config.Mesos.FurtherRoles() {
+		o := d.mesosOptions
+		o.Framework.Role, o.Framework.FurtherRoles = role, nil
+		if _, err := mesos.New(o).Probe(ctx, mesos.Probe{Name: frameworkName}); err != nil {
+			findings = append(findings, failed(
+				"allow it in register_frameworks of the masters' --acls or in their --roles, "+
+					"or remove it from mesos.roles",
+				"Mesos does not accept role %s%s: %v", role, d.principalSuffix(), err))
+		} else {
+			findings = append(findings, passed("Mesos accepts role %s%s", role, d.principalSuffix()))
 		}
 	}
 	return findings

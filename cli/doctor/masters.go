@@ -82,7 +82,7 @@ func (d *doctor) checkMasters(ctx context.Context) []Finding {
 	if worstStatus(findings) == Failed {
 		return findings
 	}
-	d.driver = driver
+	d.driver, d.mesosOptions = driver, o
 	i := slices.IndexFunc(d.reachedMasters, func(m mesos.Master) bool { return m.Err == nil })
 	return append(findings,
 		passed("%s leads, version %s%s", d.leader, d.reachedMasters[i].Version, masterCountSuffix(len(found))))

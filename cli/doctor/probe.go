@@ -70,7 +70,7 @@ func (p *prober) probeCluster(ctx context.Context) []Finding {
 		return []Finding{failed(p.adviceFor(err, "see the scheduler's log"), "list the agents: %v", err)}
 	}
 	if len(samples) == 0 {
-		return []Finding{failed("see `perigee agent list`", "no agent takes tasks")}
+		return []Finding{failed("see `perigee agent list`", "no agent takes tasks without a dedication or a role")}
 	}
 	for _, s := range samples {
 		if ctx.Err() == nil {
@@ -90,7 +90,7 @@ type sample struct {
 	count   int
 }
 
-// sampleAgents chooses the agent with the most free memory of each configuration, among those that take tasks.
+// sampleAgents chooses the agent with the most free memory of each configuration, among those that take its tasks.
 func sampleAgents(agents []api.Agent, support []mesos.ImageSupport) (samples []sample) {
 	byHost := map[string]mesos.ImageSupport{}
 	for _, s := range support {
@@ -102,7 +102,7 @@ func sampleAgents(agents []api.Agent, support []mesos.ImageSupport) (samples []s
 	})
 	for _, a := range agents {
 		own, active := byHost[a.Host]
-		if !active || a.Hold != nil || a.Barred != "" {
+		if !active || a.Hold != nil || a.Barred != "" || isSetAside(&a) {
 			continue
 		}
 		i := slices.IndexFunc(samples, func(s sample) bool { return s.support.Configuration == own.Configuration })
@@ -112,6 +112,17 @@ func sampleAgents(agents []api.Agent, support []mesos.ImageSupport) (samples []s
 		samples[i].count++
 	}
 	return samples
+}
+
+// isSetAside reports whether an agent is dedicated, or has its CPUs or memory reserved for further roles.
+func isSetAside(a *api.Agent) bool {
+	open := a.Total
+	for _, r := range a.Roles {
+		open.CPUs -= r.Resources.CPUs
+		open.Memory -= r.Resources.Memory
+	}
+	isReserved := len(a.Roles) > 0 && (open.CPUs < probeCPUs || open.Memory < probeMemory)
+	return len(a.Dedications) > 0 || isReserved
 }
 
 // probeAgent runs all probes without an image, and on each containerizer that jobs would get there.

@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	probeCPUs    = 0.25
 	probeMemory  = 64 * api.MiB
 	pollInterval = 200 * time.Millisecond
 	// maxLosses is how many attempts of a run the cluster may lose before the probe fails.
@@ -34,7 +35,7 @@ type probeJob struct {
 func (p *prober) newJob(host string, c api.Containerizer) *probeJob {
 	spec := api.Spec{
 		Job: p.Probe.Team + "/probe/doctor-" + strings.ToLower(rand.Text()[:8]), Kind: api.KindBatch,
-		Resources: api.Resources{CPUs: 0.25, Memory: probeMemory}, Constraints: []string{"host = " + host},
+		Resources: api.Resources{CPUs: probeCPUs, Memory: probeMemory}, Constraints: []string{"host = " + host},
 		Isolation: api.IsolationFresh, Containerizer: c,
 		Timeout: api.Duration(p.Probe.Timeout + time.Minute), // in case this program is killed
 	}

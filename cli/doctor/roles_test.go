@@ -103,3 +103,11 @@ func TestRun_OtherFrameworks(t *testing.T) {
 		})
 	}
 }
+
+func TestRun_FurtherRoles(t *testing.T) {
+	t.Parallel()
+	p := newInstallation(t, startMesos(t, devcluster.Options{}))
+	p.options.Agents = false
+	p.settings["MESOS_ROLES"] = "edge/*/*=slave_public"
+	require.Contains(t, p.report(), "ok framework: Mesos accepts role slave_public\n")
+}
