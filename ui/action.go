@@ -44,6 +44,7 @@ type result struct {
 func (s *Server) addAllActions() {
 	s.addAgentActions()
 	s.addClusterActions()
+	s.addDedicationActions()
 	s.addDeployActions()
 	s.addGrantActions()
 	s.addJobActions()

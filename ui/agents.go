@@ -20,14 +20,15 @@ const (
 	areaRoute = "/ui/agents/{agent:[^/=]+=.*}"
 )
 
-// agentsPage shows the capacity of all agents, the held agents, and one page of the list of agents.
+// agentsPage shows the capacity of all agents, the held agents, the dedications, and one page of the list of agents.
 type agentsPage struct {
-	Agents  list[api.Agent]
-	Summary *api.Summary
-	Held    list[api.Agent]
-	Drains  holdCounts // counts all held agents
-	By      []string   // attributes to group agents by
-	places  map[string]holdCounts
+	Agents      list[api.Agent]
+	Summary     *api.Summary
+	Held        list[api.Agent]
+	Dedications list[api.Dedication]
+	Drains      holdCounts // counts all held agents
+	By          []string   // attributes to group agents by
+	places      map[string]holdCounts
 }
 
 // At returns the number of held agents in a place.
@@ -49,6 +50,13 @@ func (p *areaPage) IsHeld() bool {
 	isForArea := func(h api.AgentHold) bool { return h.Area == p.Area }
 	hasAreaHold := func(a api.Agent) bool { return slices.ContainsFunc(a.Holds, isForArea) }
 	return p.Hold != nil || slices.ContainsFunc(p.Agents, hasAreaHold)
+}
+
+// IsDedicated reports whether the area's attribute dedicates some of its agents.
+func (p *areaPage) IsDedicated() bool {
+	isForArea := func(d api.Dedication) bool { return d.Agents == p.Area }
+	isDedicatedWithArea := func(a api.Agent) bool { return slices.ContainsFunc(a.Dedications, isForArea) }
+	return slices.ContainsFunc(p.Agents, isDedicatedWithArea)
 }
 
 // leavingTask is a task that has yet to leave a machine.
@@ -94,6 +102,11 @@ func (s *Server) addAgentPages() {
 			return "", nil, err
 		}
 		p.By = attributeNames(l.Listed, p.Summary.By)
+		dedications, err := v.Dedications(v.ctx())
+		if err != nil {
+			return "", nil, err
+		}
+		p.Dedications = slicePage(v, "dedications", maxAgentsShown, dedications)
 		return "Agents", p, v.addHeld(p)
 	})
 	s.addPage(areaRoute, "area", func(v *visit) (string, any, error) { return v.loadArea(v.arg("agent")) })
@@ -121,15 +134,17 @@ func (v *visit) addHeld(p *agentsPage) error {
 			p.places[value] = counts
 		}
 	}
-	slices.SortStableFunc(held, func(a, b api.Agent) int { return cmp.Compare(holdRank(a.Hold), holdRank(b.Hold)) })
+	slices.SortStableFunc(held, func(a, b api.Agent) int { return cmp.Compare(holdRank(&a), holdRank(&b)) })
 	p.Held = slicePage(v, "held", maxAgentsShown, held)
 	return nil
 }
 
+func isHostAttribute(name string) bool { return name == "host" || name == "hostname" }
+
 // attributeOf returns an attribute of an agent as placement sees it. For a machine that is gone, only the
 // attribute in its area is known.
 func attributeOf(a *api.Agent, name string) (string, bool) {
-	if name == "host" || name == "hostname" {
+	if isHostAttribute(name) {
 		return a.Host, true
 	}
 	if value, ok := a.Attributes[name]; ok || a.Hold == nil {

@@ -53,6 +53,8 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"unlisted":  unlistedHolders,
 		"holdState": holdState,
 		"held":      holdVerb,
+		"admitted":  admittedJobs,
+		"few":       func(names []string) string { return english.List(names, 3) },
 		"step":      workflowStateElement,
 		"tone":      workflowTaskTone,
 		"span":      formatDuration,
@@ -146,7 +148,7 @@ var tones = map[string]string{
 	"unready":      "warn",
 	"rolling_back": "warn", "degraded": "warn", "killing": "warn", "stopping": "warn", "paused": "off",
 	"idle": "off", "standby": "off", "killed": "off", "cancelled": "off", "superseded": "off", "skipped": "off",
-	"removing": "off", "scaled_to_zero": "off",
+	"removing": "off", "scaled_to_zero": "off", "vacated": "warn",
 	"restarting": "bad", "stopped": "off", "draining": "busy", "empty": "good", "frozen": "off", "gone": "off",
 	"deployed": "good", "unchecked": "wait", "synced": "good", "modified": "warn", "removed": "warn", "orphaned": "off",
 }

@@ -11,16 +11,18 @@ import (
 
 // holdCounts counts held agents.
 type holdCounts struct {
-	Frozen, Empty, Leaving, Queued int // numbers of agents
-	Left                           int // tasks on agents that are draining
+	Frozen, Empty, Vacated, Leaving, Queued int // numbers of agents
+	Left                                    int // tasks on agents that are draining
 }
 
 func (h *holdCounts) add(a *api.Agent) {
-	switch holdState(a.Hold) {
+	switch holdState(a) {
 	case "frozen":
 		h.Frozen++
 	case "empty":
 		h.Empty++
+	case "vacated":
+		h.Vacated++
 	case "waiting":
 		h.Queued++
 	case "draining":
@@ -37,7 +39,7 @@ func (h holdCounts) String() string {
 		text string
 	}{
 		{h.Leaving, fmt.Sprintf("draining, %s left", english.Plural(h.Left, "task", "tasks"))}, {h.Queued, "waiting"},
-		{h.Empty, "empty"}, {h.Frozen, "frozen"},
+		{h.Vacated, "shared with other frameworks"}, {h.Empty, "empty"}, {h.Frozen, "frozen"},
 	} {
 		if part.n > 0 {
 			parts = append(parts, fmt.Sprint(part.n, " ", part.text))
@@ -46,14 +48,16 @@ func (h holdCounts) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// holdState returns the state of a held machine, or "".
-func holdState(h *api.AgentHold) string {
-	switch {
+// holdState returns the state of a held machine, or "". A vacated one has only what other frameworks keep there.
+func holdState(a *api.Agent) string {
+	switch h := a.Hold; {
 	case h == nil:
 		return ""
 	case h.Waits:
 		return "waiting"
-	case h.DrainedAt != nil:
+	case a.IsDrained() && a.Remains() != "":
+		return "vacated"
+	case a.IsDrained():
 		return "empty"
 	case h.State == api.AgentFrozen:
 		return "frozen"
@@ -74,6 +78,6 @@ func holdVerb(state api.HoldState) string {
 }
 
 // holdRank is a sort key that puts machines with tasks first.
-func holdRank(h *api.AgentHold) int {
-	return slices.Index([]string{"draining", "waiting", "empty", "frozen"}, holdState(h))
+func holdRank(a *api.Agent) int {
+	return slices.Index([]string{"draining", "waiting", "vacated", "empty", "frozen"}, holdState(a))
 }

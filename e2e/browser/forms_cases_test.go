@@ -17,8 +17,8 @@ import (
 func formCases() map[string]formCase {
 	all := map[string]formCase{}
 	for _, cases := range []map[string]formCase{
-		jobForms(), deployForms(), runForms(), agentForms(), volumeForms(), clusterForms(), secretForms(),
-		accessForms(), webhookForms(),
+		jobForms(), deployForms(), runForms(), agentForms(), dedicationForms(), volumeForms(), clusterForms(),
+		secretForms(), accessForms(), webhookForms(),
 	} {
 		maps.Copy(all, cases)
 	}
@@ -190,6 +190,37 @@ func agentForms() map[string]formCase {
 			}
 			all[route+"/do/"+name] = c
 		}
+	}
+	return all
+}
+
+func dedicationForms() map[string]formCase {
+	const host, area = "127.0.0.2", "rack=r1"
+	all := map[string]formCase{}
+	for route, form := range map[string]struct{ selector, prefix, query string }{
+		"/ui/agents/{agent}":           {host, "/ui/agents/" + host, ""},
+		"/ui/agents/{agent:[^/=]+=.*}": {area, "/ui/agents/" + area, ""},
+		"/ui/agents":                   {host, "/ui/agents", "?agent=" + host},
+	} {
+		agents := []string{form.selector}
+		dedicateTo := func(jobs string) func(*scene) {
+			return func(s *scene) {
+				s.ok(s.DedicateAgents(s.Ctx, api.DedicateRequest{Agents: agents, Jobs: []string{jobs}}, anyhow))
+			}
+		}
+		open := func(name string, steps ...func(*scene)) func(*scene) string {
+			return func(s *scene) string {
+				s.Cleanup(func() { s.ok(s.UndedicateAgents(s.Ctx, api.UndedicateRequest{Agents: agents}, anyhow)) })
+				for _, step := range steps {
+					step(s)
+				}
+				return form.prefix + "/do/" + name + form.query
+			}
+		}
+		all[route+"/do/dedicate"] = formCase{prepare: open("dedicate"), colleague: dedicateTo("other/*/*"),
+			inputs: map[string]string{"jobs": "ml/*/*", "reason": awkward}}
+		all[route+"/do/undedicate"] = formCase{prepare: open("undedicate", dedicateTo("ml/*/*")),
+			colleague: dedicateTo("other/*/*")}
 	}
 	return all
 }
