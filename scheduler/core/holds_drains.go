@@ -125,8 +125,10 @@ func (h *holds) finishDrain(m *hostHold) {
 		h.awaitsList = true
 		return
 	}
+	if isOutdated {
+		h.placer.DoubtNeighbors(host)
+	}
 	neighbors := h.placer.NeighborsOn(host)
-	neighbors.IsPartial = neighbors.IsPartial || isOutdated
 	h.edit(m).DrainedAt = h.now
 	h.reindex(m)
 	m.vacatedAt = 0

@@ -97,7 +97,6 @@ func describeDeparture(v *engine.View, t *record.Task) string {
 // othersOn returns what other frameworks have on an agent, or nil.
 func othersOn(a *placement.Status) *api.OtherFrameworks {
 	n := a.Neighbors
-	n.IsPartial = n.IsPartial || a.Unregistered // Mesos has yet to report it
 	remains := n.Remains()
 	if remains == "" && len(n.Roles) == 0 {
 		return nil

@@ -75,7 +75,7 @@ func (p *Placer) foreignVolumes(s *Storage) (n int) {
 // knownNeighbors returns the neighbors of an agent, which only the master's list shows.
 func (a *agent) knownNeighbors() Neighbors {
 	n := a.neighbors
-	n.IsPartial = n.IsPartial || a.registered && !a.listed
+	n.IsPartial = n.IsPartial || !a.registered || !a.listed
 	return n
 }
 
@@ -84,5 +84,12 @@ func (p *Placer) NeighborsOn(host string) Neighbors {
 	if a := p.agents[p.AgentOn(host)]; a != nil {
 		return a.knownNeighbors()
 	}
-	return Neighbors{}
+	return Neighbors{IsPartial: true}
+}
+
+// DoubtNeighbors notes that other frameworks may have more on a machine than the last list showed, until the next one.
+func (p *Placer) DoubtNeighbors(host string) {
+	if a := p.agents[p.AgentOn(host)]; a != nil {
+		a.neighbors.IsPartial = true
+	}
 }
