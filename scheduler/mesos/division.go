@@ -16,7 +16,8 @@ import (
 type Division struct {
 	// Sharing has the names of other frameworks with our role.
 	Sharing []string
-	// Total is the sum of the agents' resources. Ours excludes those reserved for the roles in Reserved.
+	// Total is the sum of the agents' resources. Ours excludes those reserved for further roles, and for the
+	// roles in Reserved, which belong to others.
 	Total, Ours placement.Amounts
 	Reserved    []string
 	// Free is the unused share of Ours. Mesos withholds Headroom of it for the roles in Guaranteed, which use less than
@@ -66,7 +67,7 @@ func (d *Division) addReservations(agents []master.Response_GetAgents_Agent, f F
 		d.Ours = d.Ours.Plus(ours)
 		d.Free = d.Free.Plus(ours.Minus(sumResources(a.AllocatedResources, isOurs)))
 		for j := range a.TotalResources {
-			if r := &a.TotalResources[j]; !isAllocatable(r, f.Role) {
+			if r := &a.TotalResources[j]; !isAllocatable(r, f.Role) && !f.isOwnRole(reservedFor(r)) {
 				reserved[reservedFor(r)] = true
 			}
 		}
