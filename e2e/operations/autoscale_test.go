@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,6 +60,14 @@ resources: {cpus: 3, memory: 64MiB}
 	functions := regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(readme)[1]
 	cloud := filepath.Join(t.TempDir(), "cloud.sh")
 	require.NoError(t, os.WriteFile(cloud, bytes.ReplaceAll(functions, []byte("my-cloud"), []byte("echo")), 0o600))
-	require.Regexp(t, `\nstop \S+\n$`, step(cloud))
+	// A drain ends with Mesos's next list of agents, so the step after it may be the one that removes the machine.
+	out := step(cloud)
+	w.Await(job, "the machine is drained", func() bool {
+		return strings.Contains(w.Must("agent", "list", "--held", "-o", "json"), `"drained_at"`)
+	})
+	if !strings.Contains(out, "\nstop ") {
+		out = "\n" + step(cloud)
+	}
+	require.Regexp(t, `\nstop \S+\n`, out)
 	require.Contains(t, w.Must("agent", "list", "--held"), "autoscale")
 }

@@ -30,7 +30,7 @@ var archivesWithBackups = []string{"files", "suspect", "quarantine"}
 // this list with the next release.
 var unreleasedKinds = []string{
 	record.KeyLeaderships, record.PrefixRunGroup, record.PrefixSignOut, record.PrefixStageUser,
-	record.PrefixUnrepaired, record.PrefixHeldMachine, record.PrefixHoldRequest,
+	record.PrefixUnrepaired, record.PrefixHeldMachine, record.PrefixHoldRequest, record.PrefixDedication,
 }
 
 func TestReleased_ArchivesHaveEveryKindOfRecord(t *testing.T) {
