@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -57,7 +58,7 @@ func printDedicated(o *output, r api.DedicateRequest, hosts []string) {
 	printHostStates(o, hosts, "dedicated to "+strings.Join(r.Jobs, ", "))
 	attributes := slices.DeleteFunc(slices.Clone(r.Agents), func(name string) bool {
 		attribute, _, isAttribute := strings.Cut(name, "=")
-		return !isAttribute || isHostAttribute(attribute)
+		return !isAttribute || constraint.IsHost(attribute)
 	})
 	if len(attributes) > 0 {
 		o.printf("The dedication applies to agents that join with %s later.\n", strings.Join(attributes, " or "))

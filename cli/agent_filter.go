@@ -36,11 +36,9 @@ func (f *agentFilter) parse() error {
 // agentAttributes exposes an agent's attributes, including its host name, to constraints.
 type agentAttributes struct{ *api.Agent }
 
-func isHostAttribute(name string) bool { return name == "host" || name == "hostname" }
-
 // Attribute implements constraint.Attributes.
 func (g agentAttributes) Attribute(name string) (string, bool) {
-	if isHostAttribute(name) {
+	if constraint.IsHost(name) {
 		return g.Host, true
 	}
 	value, ok := g.Attributes[name]

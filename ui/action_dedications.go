@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -102,7 +103,7 @@ func dedicationBasis(named agentNamer) func(*visit, url.Values) (subject, error)
 		}
 		isNamed := map[string]bool{}
 		for _, name := range names {
-			if attribute, host, ok := strings.Cut(name, "="); ok && isHostAttribute(attribute) {
+			if attribute, host, ok := strings.Cut(name, "="); ok && constraint.IsHost(attribute) {
 				name = host
 			}
 			isNamed[name] = true

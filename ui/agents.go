@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/api/constraint"
 )
 
 // maxAgentsShown is the maximum number of agents on a page.
@@ -139,12 +140,10 @@ func (v *visit) addHeld(p *agentsPage) error {
 	return nil
 }
 
-func isHostAttribute(name string) bool { return name == "host" || name == "hostname" }
-
 // attributeOf returns an attribute of an agent as placement sees it. For a machine that is gone, only the
 // attribute in its area is known.
 func attributeOf(a *api.Agent, name string) (string, bool) {
-	if isHostAttribute(name) {
+	if constraint.IsHost(name) {
 		return a.Host, true
 	}
 	if value, ok := a.Attributes[name]; ok || a.Hold == nil {

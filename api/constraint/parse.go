@@ -168,11 +168,17 @@ func (p *parser) parseAttribute(wanted string) (string, error) {
 		return "", p.errorf(wanted)
 	}
 	p.next()
-	if name == "hostname" {
-		name = "host"
+	if IsHost(name) {
+		name = Host
 	}
 	return name, nil
 }
+
+// Host is the attribute that every agent has: its host name.
+const Host = "host"
+
+// IsHost reports whether an attribute is Host, which Mesos's own tools call hostname.
+func IsHost(attribute string) bool { return attribute == Host || attribute == "hostname" }
 
 func (p *parser) parseComparison(name string) (Constraint, error) {
 	c := Constraint{name: name}

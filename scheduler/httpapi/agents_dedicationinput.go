@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
@@ -46,7 +47,7 @@ func checkAgentName(name string) error {
 		return errors.New("has a control character")
 	case !isWord(attribute), isAttribute && !isValue:
 		return errors.New("is no host name, agent ID or attribute=value, such as rack=r1")
-	case isAttribute && isHostAttribute(attribute) && !isWord(value):
+	case isAttribute && constraint.IsHost(attribute) && !isWord(value):
 		return errors.New("does not name one host")
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/api/nearest"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -110,7 +111,7 @@ func (s agentHandlers) selectDedicated(ctx context.Context, names []string) (*de
 	}
 	for _, name := range names {
 		switch attribute, value, isAttribute := strings.Cut(name, "="); {
-		case isAttribute && isHostAttribute(attribute):
+		case isAttribute && constraint.IsHost(attribute):
 			name = value
 		case hostByID[name] != "":
 			name = hostByID[name]
@@ -122,8 +123,6 @@ func (s agentHandlers) selectDedicated(ctx context.Context, names []string) (*de
 	d.selectors = slices.Compact(slices.Sorted(slices.Values(d.selectors)))
 	return d, nil
 }
-
-func isHostAttribute(name string) bool { return name == "host" || name == "hostname" }
 
 func selectsHost(selector string) bool { return !strings.Contains(selector, "=") }
 

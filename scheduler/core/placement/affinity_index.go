@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -172,7 +173,7 @@ func (p *Placer) populate(c *affinityIndex) {
 func (p *Placer) valueOnHost(host, attribute string) (value string, known bool) {
 	a := p.agentAt(host)
 	switch reserved := p.reservations[host]; {
-	case isHost(attribute):
+	case constraint.IsHost(attribute):
 		return host, true
 	case a != nil && a.attributes != nil:
 		return a.value(attribute)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -29,8 +30,8 @@ type relation struct {
 func relations(spec map[string]string) (all []relation) {
 	for _, jobs := range slices.Sorted(maps.Keys(spec)) {
 		attribute := spec[jobs]
-		if isHost(attribute) {
-			attribute = hostAttribute
+		if constraint.IsHost(attribute) {
+			attribute = constraint.Host
 		}
 		all = append(all, relation{jobs: jobs, attribute: attribute})
 	}
@@ -131,7 +132,7 @@ func (c *affinityIndex) isLeaving(a *agent, old *record.Task) (found bool) {
 	p := a.placer
 	value, _ := a.value(c.attribute)
 	hosts := slices.Values([]string{a.host})
-	if !isHost(c.attribute) {
+	if !constraint.IsHost(c.attribute) {
 		hosts = maps.Keys(c.hosts)
 		p.Visits += len(c.hosts) / residentsPerVisit
 	}
@@ -191,7 +192,7 @@ func (p *Placer) placesOf(c *affinityIndex) []*domain {
 	}
 	c.places, c.placesIn, c.placesAt = c.places[:0], all, c.changed
 	for _, value := range slices.Sorted(maps.Keys(c.values)) {
-		if isHost(c.attribute) { // avoid a domain for every host
+		if constraint.IsHost(c.attribute) { // avoid a domain for every host
 			if a := p.agentAt(value); a != nil {
 				c.places = append(c.places, &domain{value: value, agents: []*agent{a}})
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/core/dedication"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -140,14 +141,8 @@ type agent struct {
 	cleared   *clearance // nil unless withoutRivals has made it
 }
 
-// hostAttribute is the attribute that every agent has: its host name. Mesos's own tools
-// call it hostname.
-const hostAttribute = "host"
-
-func isHost(attribute string) bool { return attribute == hostAttribute || attribute == "hostname" }
-
 func (a *agent) value(attribute string) (string, bool) {
-	if isHost(attribute) {
+	if constraint.IsHost(attribute) {
 		return a.host, true
 	}
 	return a.attributes.Attribute(attribute)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/core/dedication"
 )
 
@@ -51,7 +52,7 @@ type Claim struct{ Job, Others, Attribute string }
 
 // Value returns the value of an attribute. The host name counts as one.
 func (a *Status) Value(attribute string) (value string, ok bool) {
-	if isHost(attribute) {
+	if constraint.IsHost(attribute) {
 		return a.Host, true
 	}
 	return a.Attributes.Attribute(attribute)

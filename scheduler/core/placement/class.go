@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -130,15 +131,15 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 	}
 	cl.reuses = canShareContainer(spec, runtime)
 	for attribute, maximum := range spec.Limits {
-		if isHost(attribute) {
-			attribute = hostAttribute
+		if constraint.IsHost(attribute) {
+			attribute = constraint.Host
 		}
 		cl.limits = append(cl.limits, limit{attribute: attribute, maxTasks: maximum})
 	}
 	cl.checkedPorts = checkedPortsOf(spec)
 	if len(cl.checkedPorts) > 0 && !spec.PerAgent {
-		cl.limits = slices.DeleteFunc(cl.limits, func(l limit) bool { return l.attribute == hostAttribute })
-		cl.limits = append(cl.limits, limit{attribute: hostAttribute, maxTasks: 1, port: cl.checkedPorts[0]})
+		cl.limits = slices.DeleteFunc(cl.limits, func(l limit) bool { return l.attribute == constraint.Host })
+		cl.limits = append(cl.limits, limit{attribute: constraint.Host, maxTasks: 1, port: cl.checkedPorts[0]})
 	}
 	slices.SortFunc(cl.limits, func(a, b limit) int { return cmp.Compare(a.attribute, b.attribute) })
 	for _, l := range cl.limits {
@@ -148,7 +149,7 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		cl.trackAttribute(attribute)
 	}
 	cl.levels = cl.spread
-	if n := len(cl.spread); n > 0 && cl.spread[n-1] == hostAttribute {
+	if n := len(cl.spread); n > 0 && cl.spread[n-1] == constraint.Host {
 		cl.levels, cl.spreadsHosts = cl.spread[:n-1], true
 	}
 	for _, con := range cl.shares.all {
@@ -177,7 +178,7 @@ func (cl *Class) Requests() Amounts { return cl.requests }
 
 // trackAttribute stores the value of an attribute with each placed task, see Place.On.
 func (cl *Class) trackAttribute(attribute string) {
-	if !isHost(attribute) && !slices.Contains(cl.attributes, attribute) {
+	if !constraint.IsHost(attribute) && !slices.Contains(cl.attributes, attribute) {
 		cl.attributes = append(cl.attributes, attribute)
 	}
 }
@@ -251,7 +252,7 @@ func (s *Siblings) count(t *record.Task, n int) {
 
 // countsBy returns the number of tasks for each value of an attribute.
 func (s *Siblings) countsBy(p *Placer, attribute string) map[string]int {
-	if attribute == hostAttribute {
+	if attribute == constraint.Host {
 		return s.hosts
 	}
 	if s.domains.placer == nil || s.domains.version != p.versions {

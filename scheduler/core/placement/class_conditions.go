@@ -28,7 +28,8 @@ func parseConditions(texts []string) (c conditions, err error) {
 		if err != nil {
 			return c, err
 		}
-		c.all, c.cost, c.byHosts = append(c.all, con), c.cost+matchCost(con, text), c.byHosts || isHost(con.Name())
+		c.all, c.cost = append(c.all, con), c.cost+matchCost(con, text)
+		c.byHosts = c.byHosts || constraint.IsHost(con.Name())
 	}
 	return c, nil
 }

@@ -17,7 +17,7 @@ import (
 // real placement.
 //
 // If an agent has no offer, everything that Perigee's tasks do not use counts as free.
-// What other frameworks use there is unknown.
+// What other frameworks use there is not subtracted: it may be a part of their own reservations.
 type Trial struct {
 	placer   *Placer
 	class    *Class

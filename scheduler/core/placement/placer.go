@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -367,7 +368,7 @@ func (a *agent) valuesFor(cl *Class) map[string]string {
 
 // addValue adds the agent's value of an attribute to values.
 func (a *agent) addValue(values map[string]string, attribute string) map[string]string {
-	if value, ok := a.value(attribute); ok && !isHost(attribute) {
+	if value, ok := a.value(attribute); ok && !constraint.IsHost(attribute) {
 		if values == nil {
 			values = map[string]string{}
 		}

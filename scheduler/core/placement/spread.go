@@ -2,6 +2,7 @@ package placement
 
 import (
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -191,7 +192,7 @@ func (p *Placer) agentLocation(a *agent, cl *Class) location {
 // valueOf returns the value of an attribute where a task runs: the one recorded at its
 // launch, or else the current one.
 func (p *Placer) valueOf(t *record.Task, attribute string) (value string, ok bool) {
-	if isHost(attribute) {
+	if constraint.IsHost(attribute) {
 		return t.Host, true
 	}
 	if value, ok := t.PlacedOn[attribute]; ok {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/constraint"
 )
 
 // Nothing rebalances a volume. So its agent must be as good as any that may have room soon: one that is held or
@@ -59,7 +60,7 @@ func (c *choice) costOf(cl *Class, a *agent) (k cost) {
 	}
 	copy(k[1+api.MaxSpread:], []int64{int64(boolDelta(false, c.displacesOrphan(cl, a))),
 		int64(boolDelta(false, a.id == c.avoid || a.isSuspect)), cl.penalty(a), onHost,
-		int64(c.orphans[[2]string{hostAttribute, a.host}])})
+		int64(c.orphans[[2]string{constraint.Host, a.host}])})
 	return k
 }
 
@@ -76,9 +77,9 @@ func (c *choice) displacesOrphan(cl *Class, a *agent) bool {
 func (p *Placer) countOrphans(cl *Class, hosts []string) map[[2]string]int {
 	counts := map[[2]string]int{}
 	for _, host := range hosts {
-		counts[[2]string{hostAttribute, host}]++
+		counts[[2]string{constraint.Host, host}]++
 		for _, l := range cl.limits {
-			if value, ok := p.valueOnHost(host, l.attribute); ok && l.attribute != hostAttribute {
+			if value, ok := p.valueOnHost(host, l.attribute); ok && l.attribute != constraint.Host {
 				counts[[2]string{l.attribute, value}]++
 			}
 		}
