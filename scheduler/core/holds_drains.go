@@ -119,7 +119,8 @@ func (h *holds) finishDrain(m *hostHold) {
 	}
 	host := m.rec.Host
 	isListed := h.listing.asOf != 0 && h.placer.IsRegistered(h.placer.AgentOn(host))
-	isOutdated := isListed && h.listing.asOf < m.vacatedAt
+	awaitsFirstList := !h.mesos.listed && len(h.census.known) > 0
+	isOutdated := awaitsFirstList || (isListed && h.listing.asOf < m.vacatedAt)
 	if isOutdated && h.now < m.vacatedAt+maxNeighborWait {
 		h.requestList()
 		h.awaitsList = true

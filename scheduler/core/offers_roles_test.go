@@ -144,3 +144,29 @@ func TestRoles_PreemptionStaysWithinARole(t *testing.T) {
 	require.Equal(t, "mixed", c.hosts(proxy))
 	require.Empty(t, c.hosts("edge/devel/proxy"))
 }
+
+func TestNeighbors_NewLeaderListsThemBeforeItEndsADrain(t *testing.T) {
+	c := newSharedCluster(t)
+	c.join("shared", 4, 0).neighbors.Used.CPUs = 1000
+	c.run(1)
+	var reasons []string
+	c.seen = func(r Ready) {
+		for _, e := range r.Events {
+			if e.Type == "agent.drained" {
+				reasons = append(reasons, e.Reason)
+			}
+		}
+	}
+	c.intercept = func(Call) {} // no list arrives
+	c.submit(HoldAgents{Hosts: []string{"shared"}, Drain: true})
+	c.load()
+	c.play(Elected{Scheduler: "s3", Incarnation: "efgh"})
+	c.pass(1000)
+	require.Empty(t, reasons)
+
+	c.intercept = c.handle
+	c.play(Connecting{})
+	c.run(5)
+	require.Len(t, reasons, 1)
+	require.Contains(t, reasons[0], "other frameworks have tasks")
+}
