@@ -66,6 +66,9 @@ func (c *Core) apply(e Input) {
 		}
 	case RolesUpdated:
 		c.master.handleRolesUpdated(e)
+		if e.Refusal == "" {
+			c.services.rebalanceAll() // no service could move while its role was refused
+		}
 	case Offers:
 		c.placer.AddOffers(e.Offers)
 		c.master.handleOffers(e.Offers)

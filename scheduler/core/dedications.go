@@ -24,7 +24,7 @@ func (op DedicateAgents) subject(*requests) subject { return selectorSubject(op.
 func (op DedicateAgents) apply(rq *requests) (Result, *Error) {
 	rq.note("jobs", truncateAudit(strings.Join(op.Jobs, " ")))
 	rq.noteReason(op.Reason, 0)
-	return rq.dedications.dedicate(op, rq.actor)
+	return rq.rebalanceIfChanged(rq.dedications.dedicate(op, rq.actor))
 }
 
 // UndedicateAgents ends the dedications with some selectors.
@@ -35,7 +35,15 @@ func (op UndedicateAgents) cost() int { return len(op.Selectors) }
 func (op UndedicateAgents) subject(*requests) subject { return selectorSubject(op.Selectors) }
 
 func (op UndedicateAgents) apply(rq *requests) (Result, *Error) {
-	return rq.dedications.undedicate(op, rq.actor)
+	return rq.rebalanceIfChanged(rq.dedications.undedicate(op, rq.actor))
+}
+
+// rebalanceIfChanged passes on the result of a request that may have opened agents to spread services.
+func (rq *requests) rebalanceIfChanged(result Result, err *Error) (Result, *Error) {
+	if result.Changed {
+		rq.services.rebalanceAll()
+	}
+	return result, err
 }
 
 func selectorSubject(selectors []string) subject {

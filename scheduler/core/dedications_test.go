@@ -80,6 +80,20 @@ func TestDedications_EarlierTasksStayUntilARebalance(t *testing.T) {
 	require.Empty(t, c.core.Observe().Agents[0].Intruders)
 }
 
+func TestDedications_SpreadServiceUsesAnAgentThatIsOpenedAgain(t *testing.T) {
+	const web = "shop/prod/web"
+	c := newSharedCluster(t)
+	c.join("ml", 4, 0)
+	c.join("open", 4, 0)
+	c.submit(forAnalytics("ml"))
+	c.serve(web, 2, 1, `,"spread":"host"`)
+	c.run(60)
+	require.Equal(t, "open open", c.hosts(web))
+	c.submit(UndedicateAgents{[]string{"ml"}})
+	c.run(60)
+	require.Equal(t, "ml open", c.hosts(web))
+}
+
 func TestDedications_PerAgentServicesNeedOnlyAdmission(t *testing.T) {
 	c := newSharedCluster(t)
 	c.join("ml", 4, 0)
