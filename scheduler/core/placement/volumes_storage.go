@@ -93,7 +93,8 @@ func (a *agent) reservable() Amounts {
 
 // IsDeactivated reports whether an operator has deactivated a connected agent in Mesos.
 func (p *Placer) IsDeactivated(agent string) bool {
-	return p.agents[agent].mesosBarred == BarredDeactivated
+	a := p.agents[agent]
+	return a != nil && a.mesosBarred == BarredDeactivated
 }
 
 // LargestVolume returns the size of the largest volume that an idle agent could hold. known is false if the master has
