@@ -60,6 +60,9 @@ func (cl *Class) sharedWithClaim(a *agent) Amounts {
 		return a.free
 	}
 	room := a.free.Min(a.unused()) // the offers may have the resources of a victim whose end has yet to be reported
+	if a.total != (Amounts{}) {
+		room = room.Minus(a.used.Above(a.total.Plus(a.apart))) // and so may other tasks
+	}
 	for i := range a.residents {
 		if r := &a.residents[i]; r.isVacating(a.placer.now) {
 			room = room.Plus(r.class.TaskNeed())
