@@ -71,9 +71,11 @@ func checkWorkflowOptions(j *job, all []NewRun) *Error {
 	return nil
 }
 
-// decideEnded decides an interval of a workflow that has ended just now, ahead of its timer.
+// decideEnded decides an interval of a workflow that has ended just now, ahead of its timer. One that is postponed, or
+// waits for a master, keeps waiting.
 func (rn *runs) decideEnded(j *job) {
-	if j.cron != nil && j.postponedAt == 0 && j.hasUndecided(rn.wall()/1000) && !rn.postponeSkip(j) {
+	isDue := j.cron != nil && j.postponedAt == 0 && j.hasUndecided(rn.wall()/1000)
+	if isDue && !slices.Contains(rn.heldForMesos, j) && !rn.postponeSkip(j) {
 		rn.decideCron(j)
 	}
 }
