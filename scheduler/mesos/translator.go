@@ -1,6 +1,7 @@
 package mesos
 
 import (
+	"errors"
 	"log/slog"
 
 	"github.com/mesos/mesos-go/api/v1/lib/master"
@@ -37,6 +38,17 @@ func (t *Translator) Subscribed(framework string) {
 // Call returns the message for a core.Call. It returns an error if an Accept was not possible; see
 // session.message.
 func (t *Translator) Call(c core.Call) (*scheduler.Call, error) { return t.session.message(c) }
+
+// UpdateResponse converts the master's response to a core.UpdateRoles. isFinal is false if the subscription has ended.
+func (*Translator) UpdateResponse(c core.UpdateRoles, status int, text string) (e core.RolesUpdated, isFinal bool) {
+	return updateResponse(c, status, text)
+}
+
+// Rejection converts the message of an ERROR event, which ends the subscription.
+func (*Translator) Rejection(message string) core.Disconnected {
+	err := classifyRejection(message)
+	return core.Disconnected{Reason: err.Error(), RefusesRoles: errors.As(err, new(roleRefusal))}
+}
 
 // Agents converts the master's list of agents for core.
 func (t *Translator) Agents(list *master.Response_GetAgents) core.Agents {

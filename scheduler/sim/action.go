@@ -50,6 +50,9 @@ var actions = []action{
 	{"maintenance", "maintenance", 20, (*world).toggleMaintenance},
 	{"agent-reactivated", "mesos-drains", 15, (*world).reactivateAll},
 	{"user-holds-agent", "holds", 120, func(w *world) { w.users.holdAgent() }},
+	{"role-forbidden", withRoles, 8, (*world).forbidRole},
+	{"role-withdrawn", withRoles, 5, (*world).withdrawRole},
+	{"neighbor-starts", "neighbors", 60, (*world).startNeighbor},
 	{"silence", "clock-faults", 30, func(w *world) { w.moveTo(w.now.Add(w.randDuration(10 * time.Minute))) }},
 }
 

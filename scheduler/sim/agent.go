@@ -17,7 +17,9 @@ type agent struct {
 	w              *world
 	name, host, ip string
 	rack, zone     string
+	aurora         string // value of the attribute "dedicated", if it has that
 	total          placement.Amounts
+	reserved       placement.Amounts // the part of total that is statically reserved for the further role
 	mounts         int
 	images         placement.Images
 
@@ -32,6 +34,7 @@ type agent struct {
 
 	brokenUntil time.Time // see breakAgent
 	hasFullDisk bool
+	neighbor    *neighbor
 }
 
 // Properties of every agent.
@@ -51,6 +54,8 @@ func (a *agent) value(attribute string) string {
 		return a.rack
 	case "zone":
 		return a.zone
+	case "dedicated":
+		return a.aurora
 	}
 	return a.host
 }
@@ -80,13 +85,15 @@ func (w *world) addAgent(i int) {
 		host:       fmt.Sprintf("host-a%02d", i),
 		ip:         fmt.Sprintf("10.0.%d.%d", 1+i/256, i%256),
 		zone:       fmt.Sprint("z", i%2),
+		aurora:     w.auroraValue(i),
 		total:      agentTotal,
+		reserved:   w.reservedOn(i),
 		images:     placement.Images{Mesos: imageSupport[i%3], Docker: imageSupport[i/2%3]},
 		records:    map[string][]byte{},
 		executors:  map[string]*executorProcess{},
 		exitStatus: map[string]int{},
 	}
-	text := agentResources
+	text := resourcesWith(a.reserved)
 	if w.has(withGPUs) && i%3 == 1 {
 		text, a.total.GPUs = text+";gpus:2", 2000
 	}
@@ -98,7 +105,11 @@ func (w *world) addAgent(i int) {
 		disks := mountDisks(i)
 		resources, a.mounts = append(resources, disks...), len(disks)
 	}
-	attributes, err := model.ParseAttributes("rack:" + a.rack + ";zone:" + a.zone)
+	text = "rack:" + a.rack + ";zone:" + a.zone
+	if a.aurora != "" {
+		text += ";dedicated:" + a.aurora
+	}
+	attributes, err := model.ParseAttributes(text)
 	if err != nil {
 		panic(err)
 	}
@@ -120,6 +131,9 @@ func (a *agent) start() {
 		a.w.cover("agent restarts")
 	}
 	a.unreachable = false
+	if a.neighbor != nil {
+		a.neighbor.mayBeGone = true
+	}
 	a.w.model.StartAgent(a.w.now, a.name, maps.Clone(a.records))
 	for _, container := range a.w.model.Containers(a.name) {
 		if x := a.executors[container]; x != nil {

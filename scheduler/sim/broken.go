@@ -73,7 +73,8 @@ func (d *decision) checkRetry(t *record.Task) {
 		if !isEmpty || d.c.tasks.hasRunOn[jobHost{t.Job, at.host}] || !d.isUsable(at) || f.avoids(at) {
 			continue
 		}
-		if f.obstacle(at) == "" && covers(d.offered(at.id), at.total) && !d.isContested(at, t.Job) {
+		isOnOffer := covers(d.offeredIn(at.id, spec.MesosRole), at.total)
+		if f.obstacle(at) == "" && isOnOffer && !d.isContested(at, t.Job) {
 			d.c.fail("a retry prefers another agent: %s returns to %s, although %s is idle", t.Id, t.Host, at.host)
 		}
 	}

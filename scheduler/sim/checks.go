@@ -25,6 +25,7 @@ type checks struct {
 	tasks       taskChecks
 	leaders     leaderChecks
 	offers      offerChecks
+	roles       roleChecks
 	deploys     deployChecks
 	runs        map[string][]string // by request: ids of the runs that it started
 	removed     map[string]bool     // keys of runs that were removed with their jobs in the step that created them
@@ -37,7 +38,7 @@ type checks struct {
 
 func newChecks(w *world) *checks {
 	return &checks{w: w, specs: map[string]*parsedSpec{}, runs: map[string][]string{}, removed: map[string]bool{},
-		userChanged: map[string]bool{}, volumes: newVolumeChecks(), holds: newHoldChecks(),
+		userChanged: map[string]bool{}, volumes: newVolumeChecks(), holds: newHoldChecks(), roles: newRoleChecks(),
 		crons: newCronChecks(), tasks: newTaskChecks(), leaders: newLeaderChecks(), offers: newOfferChecks(),
 		deploys: newDeployChecks(), events: newEventChecks(), workflows: newWorkflowChecks()}
 }
@@ -251,6 +252,7 @@ const slowCheckInterval = 48
 // afterStep checks the invariants that must hold after every step.
 func (c *checks) afterStep() {
 	c.checkOffersNotHoarded()
+	c.checkIdleRoles()
 	c.excuseUndiscovered()
 	c.observeClocks()
 	c.steps++

@@ -71,6 +71,10 @@ func (d *decision) checkVictims(preemptor *record.Task, victims []*record.Task) 
 		if t.Run != "" {
 			d.c.w.cover("run preempted")
 		}
+		if l := d.layout(); l.specOf(t).MesosRole != l.specOf(preemptor).MesosRole {
+			d.c.fail("preemption stays within a role: %s of %s ends for %s of %s",
+				t.Id, t.Job, preemptor.Id, preemptor.Job)
+		}
 		if isProduction(t.Job) && t.Priority >= preemptor.Priority {
 			d.c.fail("a task of production ends only for one with a higher priority: %s of %s ends for %s of %s",
 				t.Id, t.Job, preemptor.Id, preemptor.Job)
@@ -108,6 +112,9 @@ func (d *decision) checkClaimed(accept core.Accept, claimant *record.Task) {
 	}
 	d.c.w.cover("claimed agent shared")
 	f := l.without(func(t *record.Task) bool { return t.StopAt != 0 }).fitOf(claimant, false)
+	if f.setAsideObstacle(at) != "" || !d.hasRole(f.spec.MesosRole) {
+		return // the claimant can no longer start there
+	}
 	f.needs = f.needs.Plus(reserved) // which the records do not show yet
 	offeredSoon := d.offered(at.id).Minus(launched).Plus(d.stoppingOn(at))
 	if f.roomObstacle(at, f.ownVolumes()) != "" && !covers(offeredSoon, f.needs) {
@@ -178,14 +185,14 @@ func (d *decision) isAtHoldLimit(t *record.Task) bool {
 
 // sitesAfterRuns returns the agents where a task could certainly start once their runs have ended.
 func (d *decision) sitesAfterRuns(t *record.Task) []site {
-	if !d.layout().isDue(t, d.now) {
+	if l := d.layout(); !l.isDue(t, d.now) || !d.hasRole(l.specOf(t).MesosRole) {
 		return nil
 	}
 	now := d.layout().fitOf(t, true)
 	later := now.without(func(o *record.Task) bool { return o.Run != "" && !now.specOf(o).IsStateful() }).fitOf(t, true)
 	return slices.DeleteFunc(d.sites(), func(at site) bool {
 		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != "" || d.hasStray(at) ||
-			d.mayKeepPlace(at, t)
+			at.neighbor != nil || d.mayKeepPlace(at, t)
 	})
 }
 

@@ -52,6 +52,9 @@ func (c *checks) checkEvent(e *record.Event) {
 		}
 		if verb == "restart_asked" {
 			c.tasks.replaceRequested[e.Task] = true // the record's flag may be cleared by the time the entry is written
+			if strings.Contains(e.Message+e.Reason, "dedicated") {
+				c.w.cover("intruder moved by a rebalance")
+			}
 		}
 	case "volume":
 		c.w.cover("volume " + verb)

@@ -20,7 +20,7 @@ func (c *checks) observeEvent(s *schedulerProcess, e core.Input) {
 	case core.Offers:
 		for _, o := range e.Offers {
 			c.offers.held[o.ID] = c.w.now
-			c.w.trace("offer of %s: %v", o.Host, o.Free)
+			c.w.trace("offer of %s to %s: %v", o.Host, mesosName(o.Role), o.Free)
 		}
 	case core.Rescinded:
 		delete(c.offers.held, e.Offer)
@@ -35,6 +35,7 @@ func (c *checks) observeEvent(s *schedulerProcess, e core.Input) {
 			c.tasks.lastUpdate[e.Task] = string(e.UUID)
 		}
 		c.w.trace("update %s %s %s %s", e.Task, e.State, e.Reason, e.Message)
+		c.checkNotRejectedForRole(e)
 		if e.Reason == "INVALID_OFFERS" {
 			c.w.cover("launch dropped, its offer is gone")
 		}

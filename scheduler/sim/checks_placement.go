@@ -206,7 +206,7 @@ func (d *decision) betterDomain(f fit, own *resident) string {
 		if willReturn && d.now-tasks[0].CreatedAt < min(spreadWait, f.spec.Update.Deadline.Millis()/2) {
 			return fmt.Sprintf("the %[2]s of the held %[1]s has fewer instances", at.host, attribute)
 		}
-		if d.isUsable(at) && covers(d.offered(at.id), f.roomOn(at).Amounts) {
+		if d.isUsable(at) && covers(d.offeredIn(at.id, f.spec.MesosRole), f.roomOn(at).Amounts) {
 			return fmt.Sprintf("%s has room in a %s with fewer instances", at.host, attribute)
 		}
 	}

@@ -39,7 +39,7 @@ func (c *checks) isAtRest() bool {
 			}
 		}
 	}
-	return c.mismatch() == ""
+	return c.idleRoles() == nil && c.mismatch() == ""
 }
 
 // checkConverged checks, after all faults have ended, that the actual state equals the desired one.
@@ -269,7 +269,7 @@ func (c *checks) fits(t *record.Task) bool {
 		switch {
 		case !slices.Contains(sites, at):
 			return false
-		case r.task != nil && l.mayPreempt(t.Job, t.Priority, r.task):
+		case r.task != nil && l.mayPreempt(t.Job, f.spec.MesosRole, t.Priority, r.task):
 			after.layout = l.without(func(o *record.Task) bool { return o == r.task })
 		case r.task == nil && r.isReservation() && !isProduction(r.job) && isProduction(t.Job) &&
 			c.w.has(withPreemption):

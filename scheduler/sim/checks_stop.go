@@ -108,8 +108,9 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 	l := d.layout()
 	f := fit{slot: slotOf(stopped), spec: spec, needs: needsOf(spec, nil), layout: l.without(func(t *record.Task) bool {
 		return t != neighbor && (t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) ||
-			d.isQuarantined(t.Job) || l.mayPreempt(stopped.Job, int32(spec.Priority), t))
+			d.isQuarantined(t.Job) || l.mayPreempt(stopped.Job, spec.MesosRole, int32(spec.Priority), t))
 	})}
+	f.earlier = d.previous
 	if isProduction(stopped.Job) && d.c.w.has(withPreemption) {
 		f.layout = f.afterYield()
 	}
@@ -202,7 +203,8 @@ func (d *decision) checkKeptPlaces() {
 				if other == nil {
 					f.offered = d.offeredAfter(taker)
 				}
-				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
+				place := site{d.c.w.byHost[taker.Host], taker.Agent}
+				return f.setAsideObstacle(place) == "" && f.roomObstacle(place, f.ownVolumes()) == ""
 			}
 			takesLastRoom := !l.specOf(taker).IsStateful() && hasRoomWithout(taker) && !hasRoomWithout(nil)
 			if takesLastRoom && !d.returnsToOwnPlace(taker, old.StopAt) {

@@ -258,6 +258,7 @@ func (c *checks) checkTaskStarted(x *executorProcess) {
 	tc.executors[id] = x
 	c.checkWriter(x)
 	c.checkLaunchedSize(x)
+	c.checkAllocation(x)
 	var others []*executorProcess
 	desc := "run " + x.def.Run
 	if x.def.Run == "" {

@@ -65,6 +65,12 @@ var coveragePoints = []string{
 	"unconfirmed endpoint", "task returns before its replacement",
 	"claimed agent shared", "large task overtaken", "task stops before its replacement starts",
 
+	"agents dedicated", "agents undedicated", "task on a dedicated agent", "intruder restarts on its volume",
+	"intruder moved by a rebalance",
+	"task in a further role", "volume in a further role", "task beside another role's reservation",
+	"subscription refused for a role", "change of roles refused", "roles changed in place", "takeover without a role",
+	"machine drained beside a neighbor",
+
 	"workflow made", "workflow run made", "workflow backfilled", "workflow repeated from a task",
 	"workflow run succeeded", "workflow run failed", "workflow run cancelled", "workflow run overdue",
 

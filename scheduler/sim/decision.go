@@ -3,6 +3,7 @@ package sim
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/hold"
@@ -25,12 +26,20 @@ type knowledge struct {
 	absent    map[string]bool       // agents that are disconnected, or have not returned to a new master
 
 	working map[core.Preflight]bool // by its last result
+
+	isRoleWithdrawn bool // its settings lack the further role
+	electedAt       time.Time
+	drainingSince   map[string]time.Time // by host: when it has last begun a drain
 }
 
-func newKnowledge(s *state) *knowledge {
-	return &knowledge{s.clone(), map[string]placement.Agent{}, map[string]placement.Offer{}, map[string]claim{},
-		map[string]*waiter{}, map[slot]*drain{}, map[slot]*record.Task{},
-		map[string]string{}, map[string]bool{}, map[core.Preflight]bool{}}
+func newKnowledge(w *world) *knowledge {
+	return &knowledge{
+		state: w.journal.clone(), agents: map[string]placement.Agent{}, offers: map[string]placement.Offer{},
+		claims: map[string]claim{}, waiters: map[string]*waiter{}, drained: map[slot]*drain{},
+		displaced: map[slot]*record.Task{}, hosts: map[string]string{}, absent: map[string]bool{},
+		working: map[core.Preflight]bool{}, isRoleWithdrawn: w.isRoleWithdrawn, electedAt: w.now,
+		drainingSince: map[string]time.Time{},
+	}
 }
 
 func (k *knowledge) observeInput(in core.Input) {
@@ -81,10 +90,15 @@ func (k *knowledge) observeCall(call core.Call) {
 	}
 }
 
-// offered returns the unreserved resources in an agent's offers.
-func (k *knowledge) offered(agent string) (sum placement.Amounts) {
+// offered returns the resources in an agent's offers that are not reserved for volumes.
+func (k *knowledge) offered(agent string) placement.Amounts {
+	return k.offeredIn(agent, "").Plus(k.offeredIn(agent, furtherRole))
+}
+
+// offeredIn is like offered, for the offers in one role.
+func (k *knowledge) offeredIn(agent, role string) (sum placement.Amounts) {
 	for _, o := range k.offers {
-		if o.Agent == agent && o.Barred == placement.BarredNot {
+		if o.Agent == agent && o.Role == role && o.Barred == placement.BarredNot {
 			sum = sum.Plus(o.Free)
 		}
 	}
@@ -128,6 +142,9 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 	d.observeOverlaps()
 	d.observePulls()
 	d.checkPlacements()
+	d.checkDedications()
+	d.checkRoles()
+	d.checkNeighbors()
 	d.checkBrokenAgents()
 	d.checkClaims()
 	d.checkOvertaking()

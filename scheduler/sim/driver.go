@@ -72,11 +72,15 @@ func (s *schedulerProcess) sendCall(c queuedCall) {
 	s.disturbOperations(accept, message.Accept)
 	resp := s.w.model.Call(s.w.now, s.uuid, message)
 	s.w.trace("scheduler %d: call %s %s: %d %s", s.number, message.Type, callTarget(c.Call), resp.Code, resp.Text)
-	if resp.Code == 202 {
+	if resp.Code == 200 || resp.Code == 202 {
+		s.w.checks.roles.observeMessage(message)
 		s.w.checks.checkAcceptedCall(s, c)
 		if len(accept.Operations) > 0 {
 			s.listAgents()
 		}
+	}
+	if update, isUpdate := c.Call.(core.UpdateRoles); isUpdate && s.reportUpdate(update, resp) {
+		return
 	}
 	switch {
 	case err != nil:
@@ -89,6 +93,21 @@ func (s *schedulerProcess) sendCall(c queuedCall) {
 		report(resp.Text)
 		s.disconnect(resp.Text)
 	}
+}
+
+// reportUpdate passes on the response to a change of roles, and reports whether the subscription continues.
+func (s *schedulerProcess) reportUpdate(update core.UpdateRoles, resp model.Response) bool {
+	e, isFinal := s.translator.UpdateResponse(update, resp.Code, resp.Text)
+	if !isFinal {
+		return false
+	}
+	if e.Refusal == "" {
+		s.w.cover("roles changed in place")
+	} else {
+		s.w.cover("change of roles refused")
+	}
+	s.inbox = append(s.inbox, e)
+	return true
 }
 
 func (w *world) losesMessages() bool { return !w.calm && w.uses(withLostMessages) }
@@ -110,7 +129,7 @@ func (s *schedulerProcess) maybeDropCall(call core.Call) bool {
 	return true
 }
 
-// callTarget names the task of a call, for the trace.
+// callTarget names the task or the role of a call, for the trace.
 func callTarget(c core.Call) string {
 	switch c := c.(type) {
 	case core.Accept:
@@ -119,6 +138,10 @@ func callTarget(c core.Call) string {
 		return c.Task
 	case core.Acknowledge:
 		return c.Task
+	case core.Suppress:
+		return c.Role
+	case core.Revive:
+		return c.Role
 	}
 	return ""
 }
@@ -142,11 +165,13 @@ func (s *schedulerProcess) subscribe(sub core.Subscribe) {
 	}
 	s.w.checks.checkSubscribe(s)
 	clear(s.w.checks.offers.held)
-	resp := s.w.model.Subscribe(s.w.now, s.translator.Subscribe(sub))
+	message := s.translator.Subscribe(sub)
+	resp := s.w.model.Subscribe(s.w.now, message)
 	s.w.trace("scheduler %d: SUBSCRIBE: %d %s", s.number, resp.Code, resp.Text)
 	if resp.Code != 200 {
 		panic(violation(fmt.Sprintf("SUBSCRIBE was rejected: %d %s", resp.Code, resp.Text)))
 	}
+	s.w.checks.roles.observeMessage(message)
 	s.stream, s.uuid = resp.Stream, resp.StreamUUID
 }
 
@@ -177,8 +202,13 @@ func (s *schedulerProcess) handleEvent(e model.SchedulerEvent) {
 		s.listAgents()
 		return
 	case scheduler.Event_ERROR:
-		s.w.cover("subscription taken over by another scheduler")
-		s.disconnect(e.Event.Error.Message)
+		end := s.translator.Rejection(e.Event.Error.Message)
+		if end.RefusesRoles {
+			s.w.cover("subscription refused for a role")
+		} else {
+			s.w.cover("subscription taken over by another scheduler")
+		}
+		s.endSubscription(end)
 		return
 	}
 	event := s.translator.Event(e.Event)
@@ -259,12 +289,16 @@ func (s *schedulerProcess) perturbUpdate(u core.Update) core.Input {
 	return u
 }
 
-// disconnect informs the core that the subscription has ended.
 func (s *schedulerProcess) disconnect(reason string) {
+	s.endSubscription(core.Disconnected{Reason: reason})
+}
+
+// endSubscription informs the core that the subscription has ended.
+func (s *schedulerProcess) endSubscription(end core.Disconnected) {
 	if !s.up || s.stream == 0 {
 		return
 	}
-	s.w.trace("scheduler %d is disconnected: %s", s.number, reason)
+	s.w.trace("scheduler %d is disconnected: %s", s.number, end.Reason)
 	s.w.model.Closed(s.w.now, s.stream)
 	s.stream = 0
 	s.reconnect = true
@@ -280,5 +314,5 @@ func (s *schedulerProcess) disconnect(reason string) {
 		}
 	}
 	s.calls = kept
-	s.inbox = append(s.inbox, core.Disconnected{Reason: reason})
+	s.inbox = append(s.inbox, end)
 }

@@ -312,6 +312,7 @@ func (w *world) heal() {
 		if !a.up {
 			a.start()
 		}
+		a.endNeighbor()
 	}
 	w.responsesToLose = 0
 	for _, s := range w.schedulers {
@@ -324,5 +325,7 @@ func (w *world) heal() {
 			s.start()
 		}
 	}
+	w.model.AllowRole(furtherRole)
+	w.listRole()
 	w.performEffects()
 }

@@ -22,9 +22,11 @@ const (
 
 	withAutoscale    Feature = "autoscale"
 	withBalancer     Feature = "balancer"
+	withDedications  Feature = "dedications"
 	withGPUs         Feature = "gpus"
 	withIdentity     Feature = "identity"
 	withImages       Feature = "images"
+	withRoles        Feature = "roles"
 	withRunResources Feature = "run-resources"
 	withSecrets      Feature = "secrets"
 	withStageUsers   Feature = "stage-users"

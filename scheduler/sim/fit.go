@@ -31,6 +31,8 @@ type fit struct {
 	isOffered  bool
 	offered    placement.Amounts // free for the same reason, whatever the records say
 	freedPorts int               // by the task that it replaces, likewise
+	// earlier has the records before a step. A stop in that step may have counted on the dedications in them.
+	earlier map[string]core.Record
 }
 
 func (l *layout) fitOf(t *record.Task, strict bool) fit {
@@ -79,6 +81,9 @@ func (f fit) obstacle(at site) string {
 	if f.pin != "" && f.pin != at.id || slices.ContainsFunc(own, isElsewhere) {
 		return "it belongs to another agent"
 	}
+	if slices.ContainsFunc(own, func(v *record.Volume) bool { return v.Role != f.spec.MesosRole }) {
+		return "its volume is in another role"
+	}
 	if slices.ContainsFunc(own, (*record.Volume).GetHalfDone) {
 		return "a command on its volume was interrupted"
 	}
@@ -114,11 +119,12 @@ func (f fit) agentObstacle(at site) string {
 	case port >= firstPort+agentPorts:
 		return "it does not have the fixed port"
 	}
-	return ""
+	return f.setAsideObstacle(at)
 }
 
 func (f fit) roomObstacle(at site, own []*record.Volume) string {
 	free, needs, mounts := f.roomOn(at), f.needs, 0
+	free.Amounts = free.Minus(f.outOfReach(at))
 	if r := f.reservationOf(f.slot); r != nil && own != nil {
 		needs = needs.Minus(r.needs)
 	}

@@ -172,8 +172,11 @@ func (l *layout) afterYield() *layout {
 	return rest
 }
 
-// mayPreempt reports whether a task of a job may preempt one of another job.
-func (l *layout) mayPreempt(job string, priority int32, victim *record.Task) bool {
+// mayPreempt reports whether a task of a job in a role may preempt one of another job.
+func (l *layout) mayPreempt(job, role string, priority int32, victim *record.Task) bool {
+	if l.specOf(victim).MesosRole != role {
+		return false
+	}
 	j := l.job(victim.Job)
 	outranks := !isProduction(j.Key) || victim.Priority < priority && !l.specOf(victim).IsStateful() &&
 		api.JobKey(job).Team() == api.JobKey(j.Key).Team()

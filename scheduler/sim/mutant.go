@@ -64,6 +64,10 @@ const (
 	MutantForgetConstraints Mutant = "constraints are forgotten after a failover"
 
 	MutantActivateArea Mutant = "the activation of an area ends its machines' own holds"
+
+	MutantForgetDedications Mutant = "dedications are forgotten after a failover"
+	MutantNoSuppress        Mutant = "a further role is never suppressed"
+	MutantHideNeighbors     Mutant = "other frameworks are left out of a list of agents"
 )
 
 // mutantState is the additional state of a mutant.
@@ -104,6 +108,11 @@ func (b *mutantState) mutateInputs(s *schedulerProcess, events []core.Input) []c
 			if list, ok := e.(core.Agents); ok {
 				events[i] = core.Agents{Agents: list.Agents}
 			}
+		}
+	case MutantHideNeighbors:
+		events = slices.Clone(events)
+		for i, e := range events {
+			events[i] = hideNeighbors(e)
 		}
 	case MutantActivateArea:
 		events = slices.Clone(events)
@@ -147,6 +156,8 @@ func (b *mutantState) mutateOutput(s *schedulerProcess, events []core.Input, r *
 		b.filterCalls(r, func(c core.Call) bool { return !isCall[core.Acknowledge](c) })
 	case MutantHoard:
 		b.filterCalls(r, func(c core.Call) bool { return !isCall[core.Decline](c) })
+	case MutantNoSuppress:
+		b.filterCalls(r, func(c core.Call) bool { return c != core.Suppress{Role: furtherRole} })
 	case MutantNoKillRetry:
 		b.filterCalls(r, b.dedupKill)
 	case MutantRelaunch:

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -148,6 +149,10 @@ func (b *mutantState) records(s *schedulerProcess) iter.Seq2[string, core.Record
 				if s.w.opts.Mutant == MutantCronPassed && m.DecidedThrough != 0 {
 					m.DecidedThrough = max(m.DecidedThrough, s.wall().Unix())
 				}
+			case *record.Dedication:
+				if s.w.opts.Mutant == MutantForgetDedications {
+					continue
+				}
 			case *record.Agent:
 				if s.w.opts.Mutant == MutantForgetAgents {
 					continue
@@ -194,6 +199,19 @@ func (b *mutantState) retryBlindly(s *schedulerProcess) bool {
 	a.entry.merge(a.readys)
 	s.applyVerdict(s.w.journal.append(a.entry))
 	return true
+}
+
+// hideNeighbors removes what other frameworks have from a list of agents.
+func hideNeighbors(in core.Input) core.Input {
+	list, isList := in.(core.Agents)
+	if !isList {
+		return in
+	}
+	list.Agents = slices.Clone(list.Agents)
+	for i := range list.Agents {
+		list.Agents[i].Neighbors = placement.Neighbors{}
+	}
+	return list
 }
 
 // activateMembers adds the machines of an area to its activation.

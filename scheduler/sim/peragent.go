@@ -63,13 +63,12 @@ func (c *checks) coverageMismatch(j *record.Job) string {
 	}
 	reportsLimit := spec.Balancer != nil && j.Instances == admit.MaxUpstreams && j.Uncovered != ""
 	for _, a := range c.w.agents {
-		wanted, n := 0, counts[c.w.model.AgentID(a.name)]
-		if a.meets(spec.Constraints...) && a.runs(spec) {
-			wanted = 1
-		}
+		at := site{a, c.w.model.AgentID(a.name)}
+		wanted, allowed := c.instancesFor(j, at)
+		n := counts[at.id]
 		found += n
 		needsInstance := a.up && !c.w.inactive[a] && !reportsLimit
-		if n > wanted || n < wanted && needsInstance {
+		if n > allowed || n < wanted && needsInstance {
 			return fmt.Sprintf("%s has %d instances on %s, not %d", j.Key, n, a.name, wanted)
 		}
 	}
@@ -77,6 +76,28 @@ func (c *checks) coverageMismatch(j *record.Job) string {
 		return fmt.Sprintf("%s has %d instances, and %d of them on agents that exist", j.Key, j.Instances, found)
 	}
 	return ""
+}
+
+// instancesFor returns how many instances of a per-agent service an agent must have, and may have. One that was there
+// before a dedication keeps running.
+func (c *checks) instancesFor(j *record.Job, at site) (wanted, allowed int) {
+	spec := c.spec(j)
+	if !at.meets(spec.Constraints...) || !at.runs(spec) || !at.serves(spec.MesosRole) {
+		return 0, 0
+	}
+	if c.atRest.dedicationsOf(at.agent, nil).obstacle(j.Key, spec) == "" {
+		return 1, 1
+	}
+	for _, r := range c.atRest.residents {
+		switch {
+		case r.job != j.Key || r.agent != at.agent:
+		case r.isReservation() && spec.IsStateful():
+			return 1, 1
+		case r.task != nil:
+			allowed = 1
+		}
+	}
+	return 0, allowed
 }
 
 // joinedSince reports whether an agent or the autoscaler has added an instance after the end of a deploy, within the

@@ -28,6 +28,7 @@ var requestKinds = []action{
 	{"rebalance", "spread", 2, send(func(u *users) core.Op {
 		return core.Rebalance{Jobs: []string{u.anyService()}}
 	})},
+	{"dedicate", withDedications, 12, func(w *world) { w.users.actOnDedications() }},
 	{"plan", always, 1, send(func(u *users) core.Op {
 		return core.PlanJobs{Jobs: []*admit.Job{expand(u.service(u.anyService()))}}
 	})},

@@ -152,18 +152,18 @@ func (s *schedulerProcess) campaign() bool {
 	if !ok {
 		return false
 	}
-	c := s.mutant.staleCore
+	c, cfg := s.mutant.staleCore, s.w.config()
 	if c == nil {
 		var err error
-		c, err = core.Load(s.w.config(), s.mutant.records(s))
+		c, err = core.Load(cfg, s.mutant.records(s))
 		if err != nil {
 			panic(violation(fmt.Sprintf("the state cannot be loaded: %v", err)))
 		}
 	}
 	s.leadership = leadership{core: c, epoch: epoch, index: index, written: []stepAt{{index, core.HistoryLoaded}},
-		reconnect: true, clock: newClock(s.wall(), s.mono()), knowledge: newKnowledge(s.w.journal.state),
+		reconnect: true, clock: newClock(s.wall(), s.mono()), knowledge: newKnowledge(s.w),
 		translator: mesos.NewTranslator(mesos.Options{
-			Framework: mesos.FrameworkOptions{GPUs: true},
+			Framework: mesos.FrameworkOptions{GPUs: true, Role: ownRole, FurtherRoles: cfg.Roles.Listed()},
 			Executor:  mesos.ExecutorOptions{URL: "http://scheduler/executor", SHA256: zeroDigest},
 		})}
 	s.coverTakeover()
@@ -178,7 +178,7 @@ func (s *schedulerProcess) campaign() bool {
 func (w *world) config() core.Config {
 	cfg := core.Config{Overhead: overhead, ReplaceAfter: 2 * 60_000, Preflights: true,
 		Policy: admit.Policy{Balancer: true, Vault: true, Identity: true, DefaultUser: "nobody", CNINetwork: "bridge",
-			PrometheusTeams: []string{"*"}},
+			PrometheusTeams: []string{"*"}, Roles: w.rolePolicy()},
 		FinishedKeep: maxFinished, History: true, FinishedFor: finishedRetention.Milliseconds()}
 	if w.uses(withPreemption) {
 		cfg.PreemptAfter = []int64{5_000, 5_000, 60_000}[w.opts.Seed%3]
@@ -196,6 +196,9 @@ func (s *schedulerProcess) coverTakeover() {
 		return
 	}
 	w.cover("takeover")
+	if w.isRoleWithdrawn {
+		w.cover("takeover without a role")
+	}
 	if s.wall().UnixMilli() < w.lastLedAt {
 		w.cover("takeover with a clock behind")
 	}

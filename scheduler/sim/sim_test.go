@@ -27,6 +27,7 @@ var (
 	first       = flag.Uint64("sim.first", 1, "the first of these seeds")
 	agents      = flag.Int("sim.agents", 0, "agents, in place of the number that each seed draws")
 	steps       = flag.Int("sim.steps", 0, "steps of each seed, in place of the default")
+	with        = flag.String("sim.with", "", "add these features, separated by spaces, to each seed")
 	large       = flag.Int("sim.large", 0, "play this many seeds with 5,000 agents; make sim plays 20")
 	script      = flag.String("sim.script", "", "play this script only, in place of seeds")
 	maxFailures = flag.Int("sim.failures", 5, "stop after this many failed seeds")
@@ -50,10 +51,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// swarmWith is Swarm with other numbers of agents and steps, unless they are 0.
+// swarmWith is Swarm with other numbers of agents and steps, unless they are 0, and with the features of -sim.with.
 func swarmWith(seed uint64, agents, steps int) Options {
 	opts := Swarm(seed)
 	opts.Agents, opts.Steps = cmp.Or(agents, opts.Agents), cmp.Or(steps, opts.Steps)
+	for name := range strings.FieldsSeq(*with) {
+		opts.Features = append(opts.Features, Feature(name))
+	}
 	return opts
 }
 
@@ -209,6 +213,10 @@ func TestRareSeeds(t *testing.T) {
 		"two unreachable tasks have the address of a new one":   7079,
 		"a rollback to per_agent leaves gaps among the volumes": 7645,
 	} {
-		require.NoError(t, Run(Swarm(seed)), situation)
+		opts := Swarm(seed)
+		opts.Features = slices.DeleteFunc(opts.Features, func(f Feature) bool { // these would lead elsewhere
+			return f == withDedications || f == withRoles || f == "neighbors"
+		})
+		require.NoError(t, Run(opts), situation)
 	}
 }

@@ -88,6 +88,7 @@ func (u *users) unblockDeploys() {
 	u.activateAll()
 	u.liftRestrictions()
 	u.chooseVolumes()
+	u.moveIntruders()
 	stop, _ := u.w.journal.decoded[record.StopKey(string(api.WorkCrons))].(*record.Stop)
 	if u.w.has(withWorkflows) && (stop == nil || stop.Until != 0) { // so that everything ends
 		u.submit(core.StopWork{Kinds: []api.Work{api.WorkCrons}, Reason: "all is calm"})

@@ -49,6 +49,8 @@ var traits = []trait{
 	{"constraints", 3, "", func(w *world, s *api.Spec) {
 		s.Constraints = []string{pick(w, "rack = r0", "zone = z0", "zone = z1", "zone = z1", "zone = nowhere")}
 	}},
+	{withDedications, 3, "", askForDedicated},
+	{withRoles, 1, "", addRole},
 	{"prefer", 2, "", func(w *world, s *api.Spec) { s.Prefer = []string{pick(w, "rack = r0", "zone = z1")} }},
 	{"limits", 3, "", func(w *world, s *api.Spec) { s.Limits = map[string]int{anyDomain(w): 1 + w.rng.IntN(2)} }},
 	{"spread", 2, "", func(w *world, s *api.Spec) { s.Spread = pick(w, "rack", "rack", "host", "zone, rack") }},

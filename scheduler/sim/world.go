@@ -65,6 +65,8 @@ type world struct {
 	createdJobs     map[string]bool // jobs that were created
 	lastLedAt       int64           // core's time in the last step of any scheduler
 
+	isRoleWithdrawn bool // see withdrawRole
+
 	// killsHolder kills the next executor that starts a command while it holds updates, which chance would rarely hit.
 	killsHolder bool
 }
