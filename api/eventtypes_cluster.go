@@ -41,8 +41,9 @@ var clusterEvents = kindTable{
 	doc: "Holds on work in the whole cluster. `object` is the work: deploys, crons, bounces, " +
 		"or replacements of lost tasks. " +
 		"`actor` is the user who holds it, or `perigee`.",
-	always:  "object",
-	example: EventData{Object: "deploys", Actor: "ann"},
+	always:    "object",
+	sometimes: "reason",
+	example:   EventData{Object: "deploys", Actor: "ann"},
 	types: []typeRow{
 		{
 			name:    "held",
