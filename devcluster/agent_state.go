@@ -62,20 +62,24 @@ func taskState(t *mesos.Task) wire.Object {
 		"slave_id": t.AgentID.Value, "state": t.GetState().String(), "resources": legacyResources(t.Resources)}
 }
 
-// legacyResources returns resources in the format of endpoints older than the v1 API.
+// legacyResources returns resources in the format of endpoints older than the v1 API, which add up all reservations.
 func legacyResources(resources []mesos.Resource) wire.Object {
 	out := wire.Object{}
+	ranges := map[string]mesos.Ranges{}
 	for i := range resources {
 		if r := &resources[i]; r.Scalar != nil {
 			sum, _ := out[r.Name].(float64)
 			out[r.Name] = sum + r.Scalar.Value
 		} else if r.Ranges != nil {
-			var parts []string
-			for _, x := range r.Ranges.Range {
-				parts = append(parts, strconv.FormatUint(x.Begin, 10)+"-"+strconv.FormatUint(x.End, 10))
-			}
-			out[r.Name] = "[" + strings.Join(parts, ", ") + "]"
+			ranges[r.Name] = append(ranges[r.Name], r.Ranges.Range...)
 		}
+	}
+	for name, all := range ranges {
+		var parts []string
+		for _, x := range all.Sort().Squash() {
+			parts = append(parts, strconv.FormatUint(x.Begin, 10)+"-"+strconv.FormatUint(x.End, 10))
+		}
+		out[name] = "[" + strings.Join(parts, ", ") + "]"
 	}
 	return out
 }

@@ -70,7 +70,7 @@ func (c *Cluster) open() (err error) {
 	c.model = model.New(model.Options{
 		UUID:               newUUID,
 		AllocationInterval: c.opts.AllocationInterval, AgentPingTimeout: c.opts.AgentPingTimeout,
-		MaxAgentPingTimeouts: c.opts.MaxAgentPingTimeouts, NoReserveRoles: c.opts.NoReserveRoles,
+		MaxAgentPingTimeouts: c.opts.MaxAgentPingTimeouts, NoReserveRoles: c.opts.NoReserveRoles, Roles: c.opts.Roles,
 	})
 	for n := range c.opts.Masters {
 		m, err := newMasterProcess(c, n)

@@ -62,8 +62,8 @@ as real processes. They serve the v1 scheduler, executor and operator HTTP APIs.
 
 --resources and --attributes have the format of mesos-agent. Given once, they apply to all
 agents; given several times, to the first agent, the second and so on. {n} is the agent's
-number, from 1. Executors keep running when the command ends, and the next start with the
-same --dir takes them over.`,
+number, from 1. 'cpus:6;cpus(ROLE):2' reserves two of eight CPUs for a role. Executors keep
+running when the command ends, and the next start with the same --dir takes them over.`,
 		Example: `  perigee devcluster --agents 3 --resources 'cpus:4;mem:8192;ports:[31000-31999]' --attributes 'rack:r{n};zone:z1'`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

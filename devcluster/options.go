@@ -39,6 +39,9 @@ type Options struct {
 
 	// NoReserveRoles are the roles for which nobody may reserve, as with the ACL reserve_resources.
 	NoReserveRoles []string
+	// Roles, unless empty, are the only roles besides "*" that frameworks may have, like mesos-master's --roles. See
+	// also Cluster.ForbidRole.
+	Roles []string
 
 	// Credentials, if not nil, maps principals to secrets. Clients of the master and the agents must
 	// then use HTTP basic authentication. Executors need no credentials.
@@ -89,7 +92,7 @@ type Options struct {
 
 // AgentOptions configure an agent.
 type AgentOptions struct {
-	Resources  string // in the format of mesos-agent; default DefaultResources
+	Resources  string // in the format of mesos-agent, such as "cpus:6;cpus(ROLE):2"; default DefaultResources
 	Attributes string // in the format of mesos-agent, such as "rack:r1;zone:z1"
 	MountDisks []int  // sizes in MiB, which are not enforced
 	// Hostname is the agent's host name. If it is an IP address, the agent also listens there. Default:

@@ -38,7 +38,7 @@ func (a *agentProcess) volumeDir(v mesos.Resource) string {
 	if mount := v.Disk.Source.GetMount(); mount != nil {
 		return mount.GetRoot()
 	}
-	role := strings.ReplaceAll(v.Reservations[0].GetRole(), "/", " ")
+	role := strings.ReplaceAll(v.Reservations[len(v.Reservations)-1].GetRole(), "/", " ")
 	return filepath.Join(a.dir, volumesDir, "roles", role, v.Disk.Persistence.ID)
 }
 

@@ -10,11 +10,26 @@ import (
 	"github.com/perigee-sched/perigee/devcluster/model"
 )
 
+// ForbidRole refuses SUBSCRIBE and UPDATE_FRAMEWORK with a role until AllowRole, like the ACL register_frameworks.
+// Subscribed frameworks keep the role: Mesos reads its ACLs only when a master starts, so restart the master too.
+func (c *Cluster) ForbidRole(role string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.model.ForbidRole(role)
+}
+
+// AllowRole undoes ForbidRole.
+func (c *Cluster) AllowRole(role string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.model.AllowRole(role)
+}
+
 // quantities are amounts of scalar resources by name, as Mesos writes them (common/resource_quantities.hpp).
 type quantities map[string]float64
 
 // roleJSON is a role in the response to /roles (src/master/readonly_handler.cpp), which, unlike GET_ROLES, includes
-// quotas and their consumption. Here, roles have neither quotas nor reservations.
+// quotas and their consumption. Here, roles have no quotas, and their reservations are left out.
 type roleJSON struct {
 	Name       string     `json:"name"`
 	Weight     float64    `json:"weight"`

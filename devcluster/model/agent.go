@@ -34,7 +34,7 @@ type agent struct {
 	drainStart  time.Time
 	seq         int // orders stored records
 
-	reserved        bag  // including volumes; never modified
+	reserved        bag  // dynamic reservations and volumes; never modified
 	losesOperations bool // see LoseOperations
 }
 

@@ -14,7 +14,7 @@ import (
 // An agent stores these records, so that it can continue after a restart:
 //
 //	agent                      agentRecord
-//	resources                  mesos.AgentInfo, with only the reserved resources
+//	resources                  mesos.AgentInfo, with only the dynamic reservations and volumes
 //	drain                      mesos.DrainConfig
 //	framework/F                mesos.FrameworkInfo
 //	executor/F/E               executorRecord

@@ -49,16 +49,19 @@ func (a *agent) recoverResources(record []byte) error {
 		return fmt.Errorf("Failed to read checkpointed resources: %w", err)
 	}
 	a.reserved = bagOf(stored.Resources, "")
-	if own := bagOf(a.spec.Resources, ""); !own.contains(a.reserved.convert(resource.unreserved)) {
+	if own := bagOf(a.spec.Resources, ""); !own.contains(a.reserved.convert(resource.asConfigured)) {
 		return fmt.Errorf("Checkpointed resources %v are incompatible with agent resources %v", a.reserved, own)
 	}
 	return nil
 }
 
-// hasReservations reports whether the agent knows all reservations and volumes among the resources.
+// hasReservations reports whether the agent knows all dynamic reservations and volumes among the resources.
 func (a *agent) hasReservations(resources []mesos.Resource) bool {
 	for i := range resources {
-		if len(resources[i].Reservations) > 0 && !a.reserved.contains(bagOf(resources[i:i+1], "").allocatedTo("")) {
+		if len(resources[i].Reservations) == 0 {
+			continue
+		}
+		if !a.reserved.contains(bagOf(resources[i:i+1], "").checkpointed().allocatedTo("")) {
 			return false
 		}
 	}

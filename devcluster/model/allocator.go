@@ -1,7 +1,9 @@
 package model
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
@@ -10,8 +12,8 @@ import (
 
 // allocator decides which framework gets which offers. It offers all free resources of an agent together, to the role
 // with the smallest dominant share, and within it to the framework with the smallest, skipping frameworks that filter
-// them. It runs immediately when demand changes or agents join, and at the next multiple of the allocation interval
-// when resources are returned or a filter expires.
+// them. Reservations that this role cannot use go to the next one. It runs immediately when demand changes or agents
+// join, and at the next multiple of the allocation interval when resources are returned or a filter expires.
 type allocator struct {
 	ma         *master
 	due        bool      // run at the end of this step
@@ -139,28 +141,44 @@ func (al *allocator) clients() []*client {
 	return out
 }
 
-// less orders clients as Mesos's sorters do: by the shares of their roles, then of their frameworks.
-func (al *allocator) less(a, b *client) bool {
-	roleShare := func(role string) (float64, int) {
-		var used bag
-		count := 0
-		for _, f := range al.ma.frameworks.all() {
-			if s := al.shares[shareKey{role, f.id}]; s != nil {
-				used, count = used.add(s.used), count+s.count
+// branchShare returns the dominant share and the number of allocations of all roles in a branch. See branches.
+func (al *allocator) branchShare(branch string) (float64, int) {
+	var used bag
+	count := 0
+	for key, s := range al.shares { // the sums do not depend on the order
+		if !isWithin(key.role+ownBranch, branch) {
+			continue
+		}
+		count += s.count
+		for i := range s.used {
+			if s.used[i].kind == mesos.SCALAR {
+				used = used.add(s.used[i : i+1])
 			}
 		}
-		return al.dominantShare(used), count
 	}
+	return al.dominantShare(used), count
+}
+
+// ownBranch is the suffix of the branch in which a role competes with its own children, as in Mesos's DRFSorter.
+const ownBranch = "/."
+
+// branches returns the siblings in the tree of roles at which the paths to two different roles part.
+func branches(a, b string) (string, string) {
+	x, y := strings.Split(a+ownBranch, "/"), strings.Split(b+ownBranch, "/")
+	depth := 0
+	for x[depth] == y[depth] {
+		depth++
+	}
+	return strings.Join(x[:depth+1], "/"), strings.Join(y[:depth+1], "/")
+}
+
+// less orders clients as Mesos's sorters do: by the shares of their roles' branches, then of their frameworks.
+func (al *allocator) less(a, b *client) bool {
 	if a.role != b.role {
-		x, n := roleShare(a.role)
-		y, k := roleShare(b.role)
-		if x != y {
-			return x < y
-		}
-		if n != k {
-			return n < k
-		}
-		return a.role < b.role
+		left, right := branches(a.role, b.role)
+		x, n := al.branchShare(left)
+		y, k := al.branchShare(right)
+		return cmp.Or(cmp.Compare(x, y), cmp.Compare(n, k), cmp.Compare(left, right)) < 0
 	}
 	s, t := al.share(a.role, a.framework.id), al.share(b.role, b.framework.id)
 	if x, y := al.dominantShare(s.used), al.dominantShare(t.used); x != y {
@@ -200,24 +218,31 @@ func (ma *master) allocate() {
 		if !s.active || !s.connected {
 			continue
 		}
-		chosen, until := al.choose(clients, s)
-		if chosen == nil {
-			if !until.IsZero() && (expiry.IsZero() || until.Before(expiry)) {
-				expiry = until
-			}
-			continue
-		}
-		chosen.offers = append(chosen.offers, ma.offer(chosen, s).proto())
+		until := ma.offerAgent(clients, s)
 		if len(s.free) == 0 {
 			al.candidates.delete(s.id)
-		} else { // reserved for other roles
-			al.scheduleAfter(ma.m.now)
+		}
+		if !until.IsZero() && (expiry.IsZero() || until.Before(expiry)) {
+			expiry = until
 		}
 	}
 	if !expiry.IsZero() {
 		al.scheduleAfter(expiry)
 	}
 	ma.sendOffers(clients)
+}
+
+// offerAgent offers an agent's free resources to as many clients as their reservations require. If filters hold some
+// back, it returns the time at which the first of them expires.
+func (ma *master) offerAgent(clients []*client, s *slave) time.Time {
+	for len(s.free) > 0 {
+		chosen, expiry := ma.alloc.choose(clients, s)
+		if chosen == nil {
+			return expiry
+		}
+		chosen.offers = append(chosen.offers, ma.offer(chosen, s).proto())
+	}
+	return time.Time{}
 }
 
 // choose returns the client that gets an agent's resources. If filters prevent any offer, it returns nil

@@ -3,7 +3,6 @@ package model
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
@@ -73,6 +72,9 @@ func (ma *master) subscribe(c *scheduler.Call_Subscribe, resp Response) {
 	if err == nil {
 		err = validateSuppressed(&info, c.SuppressedRoles)
 	}
+	if err == nil {
+		err = ma.m.authorizeRoles(&info)
+	}
 	if err != nil {
 		ma.rejectStream(resp.Stream, err.Error())
 		return
@@ -125,17 +127,11 @@ func (ma *master) validateFramework(info *mesos.FrameworkInfo) error {
 	if err := validateFrameworkInfo(info); err != nil {
 		return err
 	}
+	if err := ma.m.validateListed(info); err != nil {
+		return err
+	}
 	if ma.completed.has(info.GetID().GetValue()) {
 		return errors.New("Framework has been removed")
-	}
-	return nil
-}
-
-func validateSuppressed(info *mesos.FrameworkInfo, suppressed []string) error {
-	for _, role := range suppressed {
-		if !slices.Contains(rolesOf(info), role) {
-			return fmt.Errorf("Suppressed roles { %s } are not contained in the set of roles", role)
-		}
 	}
 	return nil
 }

@@ -113,6 +113,9 @@ func (ma *master) updateFramework(f *framework, c *scheduler.Call_UpdateFramewor
 	if err := validateSuppressed(&info, c.SuppressedRoles); err != nil {
 		return badRequest("'UpdateFramework' call is not valid: %v", err)
 	}
+	if err := ma.m.authorizeRoles(&info); err != nil {
+		return reject(403, err.Error())
+	}
 	changed := !f.info.Equal(&info)
 	ma.changeFramework(f, &info, c.SuppressedRoles)
 	if changed {

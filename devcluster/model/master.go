@@ -40,7 +40,8 @@ type master struct {
 	schedulers map[StreamID]*framework
 	operators  *ordered[StreamID, *operatorStream]
 
-	alloc allocator
+	alloc    allocator
+	neighbor *framework // owns the resources of NeighborTasks; not among frameworks
 }
 
 // unreachableAgent is an agent that the master has marked unreachable.
@@ -80,6 +81,7 @@ func (m *Model) StartMaster(now time.Time, registry map[string][]byte) {
 			machines:      newOrdered[machineID, *machine](),
 			schedulers:    map[StreamID]*framework{},
 			operators:     newOrdered[StreamID, *operatorStream](),
+			neighbor:      &framework{id: "neighbor"},
 		}
 		ma.alloc.init(ma)
 		m.master = ma

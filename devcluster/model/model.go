@@ -29,6 +29,8 @@ type Options struct {
 
 	// NoReserveRoles are the roles for which the ACL reserve_resources lets nobody reserve.
 	NoReserveRoles []string
+	// Roles, unless empty, are the only roles besides "*" that frameworks may have, like the flag --roles.
+	Roles []string
 }
 
 // AgentSpec describes an agent's machine and flags. Zero durations mean Mesos's defaults.
@@ -82,6 +84,7 @@ type Model struct {
 	master     *master          // nil while no master runs
 	elected    mesos.MasterInfo // see Elect
 	hosts      *ordered[string, *host]
+	forbidden  map[string]bool // see ForbidRole
 
 	taskTemplates     templates[mesos.Task]
 	executorTemplates templates[mesos.ExecutorInfo]
@@ -94,6 +97,8 @@ type host struct {
 	spec   AgentSpec
 	agent  *agent // nil while the process is down
 	lastID string // under which it has last registered
+
+	neighborTasks ordered[string, bag] // by ID; see StartNeighborTask
 }
 
 // New returns a cluster without running processes.
@@ -105,7 +110,7 @@ func New(opts Options) *Model {
 	if opts.MaxAgentPingTimeouts == 0 {
 		opts.MaxAgentPingTimeouts = 5
 	}
-	return &Model{opts: opts, hosts: newOrdered[string, *host]()}
+	return &Model{opts: opts, hosts: newOrdered[string, *host](), forbidden: map[string]bool{}}
 }
 
 func defaultTo(d *time.Duration, value time.Duration) {

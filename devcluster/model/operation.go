@@ -19,7 +19,7 @@ func (ma *master) applyOperation(
 		return conversion{}
 	}
 	s.total = s.total.sub(c.consumed.allocatedTo("")).add(c.converted.allocatedTo(""))
-	reserved := s.total.reserved()
+	reserved := s.total.checkpointed()
 	ma.sendToAgent(s, func(a *agent) { a.checkpointResources(reserved) })
 	return c
 }
@@ -29,12 +29,12 @@ func (ma *master) conversionOf(f *framework, s *slave, role string, op *mesos.Of
 	switch op.Type {
 	case mesos.Offer_Operation_RESERVE:
 		b := operand(op.GetReserve().GetResources(), role, func(r resource) bool {
-			return !r.isVolume() && r.reservation().GetRole() == role && isOwn(r.reservation().GetPrincipal()) &&
-				!slices.Contains(ma.m.opts.NoReserveRoles, role)
+			isAllowed := isOwn(r.reservation().GetPrincipal()) && !slices.Contains(ma.m.opts.NoReserveRoles, role)
+			return isBareReservation(r) && r.reservation().GetRole() == role && isAllowed
 		})
 		return conversion{b.convert(resource.unreserved), b}
 	case mesos.Offer_Operation_UNRESERVE:
-		b := operand(op.GetUnreserve().GetResources(), role, func(r resource) bool { return !r.isVolume() })
+		b := operand(op.GetUnreserve().GetResources(), role, isBareReservation)
 		return conversion{b, b.convert(resource.unreserved)}
 	case mesos.Offer_Operation_CREATE:
 		b := operand(op.GetCreate().GetVolumes(), role, func(r resource) bool {
@@ -63,12 +63,11 @@ func growth(op *mesos.Offer_Operation_GrowVolume, role string) conversion {
 	return conversion{volume.add(addition), bag{grown}}
 }
 
-// operand returns an operation's resources, or nil unless all are well-formed, dynamically reserved, and valid.
+// operand returns an operation's resources, or nil unless all are well-formed, reserved, and valid.
 func operand(resources []mesos.Resource, role string, isValid func(resource) bool) (out bag) {
 	for i := range resources {
 		r := &resources[i]
-		if invalidResource(r) != "" || len(r.Reservations) != 1 ||
-			r.Reservations[0].GetType() != mesos.Resource_ReservationInfo_DYNAMIC {
+		if invalidResource(r) != "" || !hasValidReservations(r) {
 			return nil
 		}
 		for _, entry := range bagOf(resources[i:i+1], role) {
@@ -80,6 +79,9 @@ func operand(resources []mesos.Resource, role string, isValid func(resource) boo
 	}
 	return out
 }
+
+// isBareReservation reports whether a resource is dynamically reserved, and not a volume.
+func isBareReservation(r resource) bool { return r.isDynamic() && !r.isVolume() }
 
 func isValidVolume(r resource) bool {
 	return r.name == "disk" && r.isVolume() && validateID(r.disk.Persistence.ID) == nil &&

@@ -96,7 +96,9 @@ func (ma *master) describeAgent(s *slave) operator.Response_GetAgents_Agent {
 func withRole(resources []mesos.Resource) []mesos.Resource {
 	star := "*"
 	for i := range resources {
-		resources[i].Role = &star
+		if len(resources[i].Reservations) == 0 {
+			resources[i].Role = &star
+		}
 		addLegacyReservation(&resources[i])
 	}
 	return resources

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -9,14 +10,14 @@ import (
 )
 
 // ParseResources parses resources in the format of mesos-agent's --resources, such as
-// "cpus:4;mem:8192;ports:[31000-31999]".
+// "cpus:4;mem:8192;ports:[31000-31999]". "cpus(ROLE):2" is a static reservation.
 func ParseResources(text string) ([]mesos.Resource, error) {
 	var out []mesos.Resource
 	err := eachPair(text, func(name, value string) error {
-		if strings.Contains(name, "(") {
-			return fmt.Errorf("resource %q: static reservations are not supported", name)
+		r, err := parseResourceName(name)
+		if err != nil {
+			return fmt.Errorf("resource %q: %w", name, err)
 		}
-		r := mesos.Resource{Name: name}
 		switch {
 		case strings.HasPrefix(value, "["):
 			ranges, err := parseRanges(value)
@@ -41,6 +42,26 @@ func ParseResources(text string) ([]mesos.Resource, error) {
 		return nil
 	})
 	return out, err
+}
+
+// parseResourceName parses NAME or NAME(ROLE).
+func parseResourceName(text string) (mesos.Resource, error) {
+	name, rest, hasRole := strings.Cut(text, "(")
+	r := mesos.Resource{Name: strings.TrimSpace(name)}
+	if !hasRole {
+		return r, nil
+	}
+	role, isClosed := strings.CutSuffix(rest, ")")
+	if !isClosed || r.Name == "" {
+		return r, errors.New("write a reservation as name(role)")
+	}
+	role = strings.TrimSpace(role)
+	if role != "*" {
+		r.Reservations = []mesos.Resource_ReservationInfo{
+			{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: &role},
+		}
+	}
+	return r, validateRole(role)
 }
 
 func parseRanges(value string) (*mesos.Value_Ranges, error) {

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -43,9 +42,12 @@ func (q *qualifier) String() (text string) {
 	if q == nil {
 		return ""
 	}
+	var reservations []string
 	for _, r := range q.reservations {
-		text += fmt.Sprintf("(reservations: [(%v,%s,%s,{%s})])", r.GetType(), r.GetRole(), r.GetPrincipal(),
-			strings.Join(formatLabels(r.Labels), ", "))
+		reservations = append(reservations, formatReservation(r))
+	}
+	if reservations != nil {
+		text += "(reservations: [" + strings.Join(reservations, ",") + "])"
 	}
 	var disk []string
 	if source := q.disk.GetSource(); source != nil {
@@ -60,13 +62,31 @@ func (q *qualifier) String() (text string) {
 	return text
 }
 
-// reservation returns nil if the resource is unreserved.
+func formatReservation(r mesos.Resource_ReservationInfo) string {
+	fields := []string{r.GetType().String(), r.GetRole()}
+	if r.Principal != nil {
+		fields = append(fields, *r.Principal)
+	}
+	if r.Labels != nil {
+		fields = append(fields, "{"+strings.Join(formatLabels(r.Labels), ", ")+"}")
+	}
+	return "(" + strings.Join(fields, ",") + ")"
+}
+
+// reservation returns the most refined reservation, or nil if the resource is unreserved.
 func (q *qualifier) reservation() *mesos.Resource_ReservationInfo {
 	if q == nil || len(q.reservations) == 0 {
 		return nil
 	}
-	return &q.reservations[0]
+	return &q.reservations[len(q.reservations)-1]
 }
+
+func (q *qualifier) isDynamic() bool {
+	return q.reservation().GetType() == mesos.Resource_ReservationInfo_DYNAMIC
+}
+
+// isCheckpointed reports whether the resource results from an operation, so that its agent must store it.
+func (q *qualifier) isCheckpointed() bool { return q.isDynamic() || q.isVolume() }
 
 func (q *qualifier) isVolume() bool { return q != nil && q.disk.GetPersistence() != nil }
 
@@ -85,10 +105,18 @@ func (r resource) withoutVolume() resource {
 	return r
 }
 
-// unreserved returns a reserved resource as it is in the agent's flags.
+// unreserved returns a reserved resource without its most refined reservation.
 func (r resource) unreserved() resource {
-	r.qualifier = newQualifier(nil, r.withoutVolume().disk)
+	r.qualifier = newQualifier(r.reservations[:len(r.reservations)-1], r.disk)
 	return r
+}
+
+// asConfigured returns a resource as it is in the agent's flags.
+func (r resource) asConfigured() resource {
+	for r.isDynamic() {
+		r = r.unreserved()
+	}
+	return r.withoutVolume()
 }
 
 // convert returns the sum of f's results.
@@ -119,10 +147,10 @@ func (b bag) quantities() bag {
 	})
 }
 
-// reserved returns a copy of the reserved resources.
-func (b bag) reserved() (out bag) {
+// checkpointed returns a copy of the dynamic reservations and the volumes.
+func (b bag) checkpointed() (out bag) {
 	for i := range b {
-		if b[i].reservation() != nil {
+		if b[i].isCheckpointed() {
 			out = append(out, b[i])
 		}
 	}
@@ -135,7 +163,7 @@ func (b bag) availableTo(role string) bag {
 		return b
 	}
 	return slices.DeleteFunc(slices.Clone(b), func(r resource) bool {
-		return r.reservation() != nil && !strings.HasPrefix(role+"/", r.reservation().GetRole()+"/")
+		return r.reservation() != nil && !isWithin(role, r.reservation().GetRole())
 	})
 }
 
@@ -147,9 +175,28 @@ func (b bag) hasVolume(v resource) bool {
 	})
 }
 
-// addLegacyReservation adds the fields that described a reservation before Mesos 1.4.
+// addLegacyReservation adds the fields that described a reservation before Mesos 1.4. They cannot describe a refined
+// one.
 func addLegacyReservation(r *mesos.Resource) {
-	for _, x := range r.Reservations {
-		r.Role, r.Reservation = x.Role, &mesos.Resource_ReservationInfo{Principal: x.Principal, Labels: x.Labels}
+	if len(r.Reservations) != 1 {
+		return
 	}
+	x := r.Reservations[0]
+	r.Role = x.Role
+	if x.GetType() == mesos.Resource_ReservationInfo_DYNAMIC {
+		r.Reservation = &mesos.Resource_ReservationInfo{Principal: x.Principal, Labels: x.Labels}
+	}
+}
+
+// hasValidReservations reports whether a resource is reserved, and each further reservation is a dynamic one for a
+// descendant of the previous role.
+func hasValidReservations(r *mesos.Resource) bool {
+	for i := 1; i < len(r.Reservations); i++ {
+		parent, child := r.Reservations[i-1].GetRole(), r.Reservations[i].GetRole()
+		isDynamic := r.Reservations[i].GetType() == mesos.Resource_ReservationInfo_DYNAMIC
+		if !isDynamic || child == parent || !isWithin(child, parent) {
+			return false
+		}
+	}
+	return len(r.Reservations) > 0
 }

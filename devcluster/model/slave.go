@@ -106,7 +106,7 @@ type registration struct {
 }
 
 func (r registration) total() bag {
-	return bagOf(r.info.Resources, "").sub(r.reserved.convert(resource.unreserved)).add(r.reserved)
+	return bagOf(r.info.Resources, "").sub(r.reserved.convert(resource.asConfigured)).add(r.reserved)
 }
 
 // register registers a new agent and assigns its id.
@@ -121,6 +121,7 @@ func (ma *master) register(r registration) {
 	info.ID = &mesos.AgentID{Value: fmt.Sprintf("%s-S%d", ma.id, ma.nextAgent)}
 	ma.nextAgent++
 	r.info = &info
+	r.host.neighborTasks = ordered[string, bag]{} // a new agent recovers no tasks
 	ma.storeAgent(&info)
 	s := ma.addSlave(r)
 	ma.sendToHost(r.host, func(a *agent) { a.handleRegistered(s.id) })
@@ -152,6 +153,9 @@ func (ma *master) addSlave(r registration) *slave {
 	ma.slaves.set(s.id, s)
 	ma.alloc.addTotal(s)
 	ma.addReported(s, r)
+	for _, b := range r.host.neighborTasks.all() {
+		ma.addNeighborTask(s, b)
+	}
 	ma.publishAgentAdded(s)
 	ma.alloc.addCandidate(s)
 	ma.alloc.scheduleNow()
@@ -165,14 +169,9 @@ func (ma *master) addReported(s *slave, r registration) {
 			ma.recoverFramework(info)
 		}
 	}
-	allocate := func(f *framework, b bag) {
-		plain := b.allocatedTo("")
-		s.free = s.free.sub(plain)
-		ma.alloc.acquire(f, roleOfBag(b), plain)
-	}
 	for _, info := range r.executors {
 		if f := ma.frameworks.get(info.FrameworkID.GetValue()); f != nil {
-			allocate(f, ma.addExecutor(s, f, info).bag)
+			ma.deduct(s, f, ma.addExecutor(s, f, info).bag)
 		}
 	}
 	for _, t := range r.tasks {
@@ -180,10 +179,17 @@ func (ma *master) addReported(s *slave, r registration) {
 			f.unreachable.delete(t.id)
 			added := ma.addTask(s, f, t)
 			if !isTerminal(t.state) {
-				allocate(f, added.bag)
+				ma.deduct(s, f, added.bag)
 			}
 		}
 	}
+}
+
+// deduct allocates free resources of an agent to a framework without an offer.
+func (ma *master) deduct(s *slave, f *framework, b bag) {
+	plain := b.allocatedTo("")
+	s.free = s.free.sub(plain)
+	ma.alloc.acquire(f, roleOfBag(b), plain)
 }
 
 // reregister handles an agent that already has an id: one that was briefly disconnected, one that was
@@ -253,7 +259,7 @@ func (ma *master) shutdownCompleted(s *slave, r registration) {
 func (ma *master) reconnect(s *slave, r registration) {
 	ma.m.stop(s.ping)
 	s.reregistered, s.connected = ma.m.now, true
-	if known := s.total.reserved(); !known.contains(r.reserved) || !r.reserved.contains(known) {
+	if known := s.total.checkpointed(); !known.contains(r.reserved) || !r.reserved.contains(known) {
 		s.total, s.reverted = r.total(), true
 		s.recomputeFree()
 	}

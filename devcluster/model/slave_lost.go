@@ -134,6 +134,9 @@ func (ma *master) removeSlave(s *slave, cause removal) {
 	for _, e := range s.executors.values() {
 		ma.removeExecutor(s, e)
 	}
+	for _, b := range s.host.neighborTasks.all() {
+		ma.removeNeighborTask(s, b)
+	}
 	ma.deactivateSlave(s)
 	ma.alloc.candidates.delete(s.id)
 	ma.alloc.removeTotal(s)

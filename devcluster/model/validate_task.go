@@ -35,6 +35,9 @@ func validateTask(t *mesos.TaskInfo, f *framework, s *slave, remaining bag) erro
 	if err := validateGPUs(needed); err != nil {
 		return fmt.Errorf("Task uses invalid resources: %w", err)
 	}
+	if err := validateSingleRole(needed); err != nil {
+		return fmt.Errorf("Invalid task resources: %w", err)
+	}
 	if (t.Executor == nil) == (t.Command == nil) {
 		return errors.New("Task should have at least one (but not both) of CommandInfo or ExecutorInfo present")
 	}
@@ -57,6 +60,16 @@ func validateTask(t *mesos.TaskInfo, f *framework, s *slave, remaining bag) erro
 func validateGPUs(resources bag) error {
 	if resources.scalar("gpus")%1000 != 0 {
 		return errors.New("Invalid 'gpus' resource: The 'gpus' resource must be an unsigned integer")
+	}
+	return nil
+}
+
+func validateSingleRole(resources bag) error {
+	for i := range resources {
+		if role, first := resources[i].role, resources[0].role; role != first {
+			return fmt.Errorf("The resources have multiple allocation roles ('%s' and '%s') "+
+				"but only one allocation role is allowed", role, first)
+		}
 	}
 	return nil
 }
