@@ -73,13 +73,11 @@ func (c *Cluster) startDevcluster(name string, opts mesostest.Options) error {
 		if a.CNI != nil {
 			return errors.New("a CNI network needs real Mesos")
 		}
-		ports, err := testport.Claim(100)
+		resources, err := a.ResourcesFlag(c.claimPorts)
 		if err != nil {
 			return err
 		}
-		c.ports = append(c.ports, ports)
-		args = append(args, "--resources", WithPorts(cmp.Or(a.Resources, mesostest.DefaultResources), ports),
-			"--attributes", a.Attributes)
+		args = append(args, "--resources", resources, "--attributes", a.Attributes)
 		args = append(args, containerizerFlags(a, i+1)...)
 	}
 	if opts.SeparateCaches {
@@ -104,6 +102,15 @@ func (c *Cluster) startDevcluster(name string, opts mesostest.Options) error {
 	}
 	_, c.Master, _ = strings.Cut(line, "://")
 	return nil
+}
+
+// claimPorts claims n ports until Close.
+func (c *Cluster) claimPorts(n int) (*testport.Range, error) {
+	ports, err := testport.Claim(n)
+	if err == nil {
+		c.ports = append(c.ports, ports)
+	}
+	return ports, err
 }
 
 // containerizerFlags returns devcluster's flags for agent n.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/testsupport/dockertest"
 	"github.com/perigee-sched/perigee/internal/testsupport/isolation"
+	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 )
 
 // DefaultResources are the resources of an agent, without ports.
@@ -20,8 +21,11 @@ const DefaultResources = "cpus:8;mem:8192;disk:20480"
 
 // AgentOptions configure an agent.
 type AgentOptions struct {
-	// Resources default to DefaultResources. Unless they name ports, the agent gets 100 that are claimed for it.
+	// Resources default to DefaultResources, and may have static reservations: "cpus:6;cpus(ROLE):2". Unless they name
+	// ports, the agent gets 100 that are claimed for it. Mesos detects cpus, mem and disk if they are missing, and
+	// leaves them unreserved.
 	Resources  string
+	PortsRole  string // if not "", the claimed ports are reserved for this role
 	Attributes string // such as "rack:r1;zone:z1"
 	MountDisks []int  // sizes in MiB, which are not enforced
 	// Images lets the agent run container images and mount volumes, and limits its containers with cgroups. Otherwise
@@ -51,6 +55,19 @@ func (o AgentOptions) ListenIP(n int) string {
 	return fmt.Sprintf("127.0.0.%d", n)
 }
 
+// ResourcesFlag returns the value of the agent's --resources. If that needs ports, it gets n of them from claim.
+func (o AgentOptions) ResourcesFlag(claim func(n int) (*testport.Range, error)) (string, error) {
+	resources := cmp.Or(o.Resources, DefaultResources)
+	if strings.Contains(resources, "ports") {
+		return resources, nil
+	}
+	ports, err := claim(100)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s;ports(%s):[%d-%d]", resources, cmp.Or(o.PortsRole, "*"), ports.First, ports.Last), nil
+}
+
 // Agent is an agent of a cluster.
 type Agent struct {
 	*daemon
@@ -65,13 +82,9 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{daemon: d, cgroups: isolation.NewCgroups()}
-	resources := cmp.Or(opts.Resources, DefaultResources)
-	if !strings.Contains(resources, "ports") {
-		ports, err := c.claim(100)
-		if err != nil {
-			return nil, err
-		}
-		resources += fmt.Sprintf(";ports:[%d-%d]", ports.First, ports.Last)
+	resources, err := opts.ResourcesFlag(c.claim)
+	if err != nil {
+		return nil, err
 	}
 	if len(opts.MountDisks) > 0 {
 		if resources, err = a.addMountDisks(resources, opts.MountDisks); err != nil {

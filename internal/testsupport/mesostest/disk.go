@@ -1,6 +1,7 @@
 package mesostest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -18,12 +19,13 @@ func (a *Agent) addMountDisks(resources string, sizes []int) (string, error) {
 	var all []string
 	for pair := range strings.SplitSeq(resources, ";") {
 		name, value, _ := strings.Cut(pair, ":")
-		format := `{"name": %q, "type": "SCALAR", "scalar": {"value": %s}}`
+		name, role, _ := strings.Cut(strings.TrimSuffix(name, ")"), "(")
+		format := `{"name": %q, "role": %q, "type": "SCALAR", "scalar": {"value": %s}}`
 		if strings.HasPrefix(value, "[") {
-			format = `{"name": %q, "type": "RANGES", "ranges": {"range": %s}}`
+			format = `{"name": %q, "role": %q, "type": "RANGES", "ranges": {"range": %s}}`
 			value = portRange.ReplaceAllString(value, `{"begin": $1, "end": $2}`)
 		}
-		all = append(all, fmt.Sprintf(format, name, value))
+		all = append(all, fmt.Sprintf(format, name, cmp.Or(role, "*"), value))
 	}
 	for i, size := range sizes {
 		root := filepath.Join(a.dir, "disks", strconv.Itoa(i+1))
