@@ -30,6 +30,29 @@ const (
 	attributes = "rack:r1;zone:z1;name:agent1"
 )
 
+// agentResources returns the resources of a scenario's agent.
+func agentResources(scenario string) string {
+	switch scenario {
+	case "static-reservation", "several-roles", "role-change":
+		return "cpus(slave_public):2;cpus:6;mem(slave_public):4096;mem:12288;disk(slave_public):1000;disk:19480;" +
+			"ports(slave_public):[80-80];ports:[31000-31999]"
+	case "reserved-agent":
+		return "cpus(slave_public):8;mem(slave_public):16384;disk(slave_public):20480;ports(slave_public):[80-80]"
+	}
+	return resources
+}
+
+// forbiddingACLs has, by scenario, the master's ACL that denies everybody forbiddenRole.
+var forbiddingACLs = map[string]string{"reserve": "reserve_resources", "forbidden-role": "register_frameworks"}
+
+// roleWhitelist returns the master's --roles, or nil.
+func roleWhitelist(scenario string) []string {
+	if scenario == "unlisted-role" {
+		return []string{"perigee", publicRole}
+	}
+	return nil
+}
+
 // cluster is a master and an agent with the settings that the transcripts assume.
 type cluster struct {
 	master, standby string                  // host:port
@@ -62,7 +85,7 @@ func mountDisks(scenario string) []int {
 }
 
 func startDevcluster(t *testing.T, scenario string, engine *dockertest.Engine) cluster {
-	opts := devcluster.AgentOptions{Resources: resources, Attributes: attributes,
+	opts := devcluster.AgentOptions{Resources: agentResources(scenario), Attributes: attributes,
 		Images: slices.Contains(imageScenarios, scenario), MountDisks: mountDisks(scenario)}
 	if engine != nil {
 		opts.IP, opts.Docker = engine.AgentIP(1), &docker.Client{Program: dockertest.CLI(), Socket: engine.Socket}
@@ -72,9 +95,12 @@ func startDevcluster(t *testing.T, scenario string, engine *dockertest.Engine) c
 		Agents:             []devcluster.AgentOptions{opts},
 		AllocationInterval: 200 * time.Millisecond, AgentPingTimeout: time.Second, MaxAgentPingTimeouts: 5,
 		ExecutorRegistrationTimeout: registrationTimeout(engine), ExecutorShutdownGracePeriod: 3 * time.Second,
-		RecoveryTimeout: 20 * time.Second, NoReserveRoles: []string{forbiddenRole},
+		RecoveryTimeout: 20 * time.Second, NoReserveRoles: []string{forbiddenRole}, Roles: roleWhitelist(scenario),
 	})
 	require.NoError(t, err)
+	if scenario == "forbidden-role" {
+		c.ForbidRole(forbiddenRole)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- c.Run(ctx) }()
@@ -92,7 +118,7 @@ func startDevcluster(t *testing.T, scenario string, engine *dockertest.Engine) c
 }
 
 func startMesos(t *testing.T, scenario string, engine *dockertest.Engine) cluster {
-	agent := mesostest.AgentOptions{Resources: resources, Attributes: attributes, Docker: engine,
+	agent := mesostest.AgentOptions{Resources: agentResources(scenario), Attributes: attributes, Docker: engine,
 		Images: slices.Contains(imageScenarios, scenario), MountDisks: mountDisks(scenario),
 		Flags: []string{fmt.Sprintf("--executor_registration_timeout=%vsecs", registrationTimeout(engine).Seconds()),
 			"--executor_shutdown_grace_period=3secs",
@@ -108,9 +134,12 @@ func startMesos(t *testing.T, scenario string, engine *dockertest.Engine) cluste
 		MasterFlags: []string{
 			"--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=5", "--allocation_interval=200ms",
 		}}
-	if scenario == "reserve" {
+	if acl := forbiddingACLs[scenario]; acl != "" {
 		opts.MasterFlags = append(opts.MasterFlags, fmt.Sprintf(
-			`--acls={"reserve_resources": [{"principals": {"type": "NONE"}, "roles": {"values": [%q]}}]}`, forbiddenRole))
+			`--acls={%q: [{"principals": {"type": "NONE"}, "roles": {"values": [%q]}}]}`, acl, forbiddenRole))
+	}
+	if roles := roleWhitelist(scenario); roles != nil {
+		opts.MasterFlags = append(opts.MasterFlags, "--roles="+strings.Join(roles, ","))
 	}
 	if scenario == "redirect" {
 		zk := new(zktest.Shared)

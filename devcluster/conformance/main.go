@@ -76,6 +76,14 @@ var scenarios = []scenario{
 	{"persistent-mount", persistentMountScenario},
 	{"persistent-recovery", persistentRecoveryScenario},
 	{"docker-persistent", dockerPersistentScenario},
+	{"static-reservation", staticReservationScenario},
+	{"reserved-agent", reservedAgentScenario},
+	{"several-roles", severalRolesScenario},
+	{"role-change", roleChangeScenario},
+	{"role-shares", roleSharesScenario},
+	{"forbidden-role", forbiddenRoleScenario},
+	{"unlisted-role", unlistedRoleScenario},
+	{"neighbor", neighborScenario},
 }
 
 func main() {

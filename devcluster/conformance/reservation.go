@@ -11,7 +11,7 @@ import (
 
 const (
 	principal     = "conformance"
-	forbiddenRole = "forbidden" // the master's ACLs let nobody reserve for it
+	forbiddenRole = "forbidden" // the master's ACLs let nobody reserve for it, or subscribe with it
 	mountDiskSize = 1000
 )
 
@@ -20,6 +20,7 @@ const (
 type reserver struct {
 	*Framework
 	workDir, mountRoot string
+	roles              []string // that nextOffer revives; all if empty
 }
 
 func reserverInfo(t *T, role string) J {
@@ -84,7 +85,7 @@ func grow(volume, addition J) J {
 }
 
 func (x *reserver) nextOffer() J {
-	x.Send("REVIVE", nil)
+	x.Send("REVIVE", J{"roles": append([]string{}, x.roles...)})
 	e := x.TakeIf("OFFERS", eventTimeout, func(b J) bool {
 		return !x.isRescinded(str(list(b, "offers", "offers")[0], "id", "value"))
 	})
@@ -123,23 +124,37 @@ func (x *reserver) apply(label string, operations ...J) {
 // describeResources returns a sorted line for each scalar. Mesos's own order depends on past operations.
 func describeResources(resources []any) (out []string) {
 	for _, r := range resources {
-		if sub(r, "scalar") == nil {
-			continue
+		if sub(r, "scalar") != nil {
+			out = append(out, describeResource(r))
 		}
-		line := str(r, "name") + " " + inline(newNormalizer().Value(sub(r, "scalar")["value"]))
-		if source := str(r, "disk", "source", "type"); source != "" {
-			line += " " + source
-		}
-		for _, reservation := range list(r, "reservations") {
-			line += " for " + str(list(reservation, "labels", "labels")[0], "value")
-		}
-		if id := str(r, "disk", "persistence", "id"); id != "" {
-			line += " volume " + id
-		}
-		out = append(out, line)
 	}
 	slices.Sort(out)
 	return out
+}
+
+// describeResource names a reservation by its first label, or else by its type and role.
+func describeResource(r any) string {
+	line := str(r, "name")
+	if sub(r, "scalar") != nil {
+		line += " " + inline(newNormalizer().Value(sub(r, "scalar")["value"]))
+	}
+	for _, span := range list(r, "ranges", "range") {
+		line += fmt.Sprintf(" %v-%v", sub(span)["begin"], sub(span)["end"])
+	}
+	if source := str(r, "disk", "source", "type"); source != "" {
+		line += " " + source
+	}
+	for _, reservation := range list(r, "reservations") {
+		if labels := list(reservation, "labels", "labels"); labels != nil {
+			line += " for " + str(labels[0], "value")
+		} else {
+			line += " " + str(reservation, "type") + "(" + str(reservation, "role") + ")"
+		}
+	}
+	if id := str(r, "disk", "persistence", "id"); id != "" {
+		line += " volume " + id
+	}
+	return line
 }
 
 func (x *reserver) showResources(label string, resources []any) {
