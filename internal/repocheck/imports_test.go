@@ -91,6 +91,7 @@ var withinCore = map[string][]string{
 	"scheduler/core/admit":     {"scheduler/core/flow", "scheduler/core/interval", "scheduler/core/placement"},
 	"scheduler/core/group":     {"scheduler/core/steps"},
 	"scheduler/core/instance":  {"scheduler/core/reconcile"},
+	"scheduler/core/placement": {"scheduler/core/dedication"},
 	"scheduler/core/reconcile": {"scheduler/core/disruption"},
 	"scheduler/core/rollout":   {"scheduler/core/service", "scheduler/core/steps"},
 	"scheduler/core/service":   {"scheduler/core/instance", "scheduler/core/reconcile"},

@@ -318,3 +318,27 @@ func (d *dedicationSelection) withoutDedicated(v *engine.View) (open, warnings [
 	})
 	return open, groups.warnings()
 }
+
+func (s agentHandlers) listDedications(
+	ctx context.Context, v *engine.View, _ *ReadParams,
+) (*opResponse[api.Page[api.Dedication]], error) {
+	agents, _, _ := knownAgents(ctx, v) // without agents, the stored ones are all
+	bySelector, hosts := map[string]*record.Dedication{}, map[string][]string{}
+	for d := range v.Dedications {
+		if len(d.Jobs) > 0 {
+			bySelector[d.Selector] = d
+		}
+	}
+	for i := range agents {
+		for _, d := range dedicationsOf(v, &agents[i]) {
+			bySelector[d.Selector] = d
+			hosts[d.Selector] = append(hosts[d.Selector], agents[i].Host)
+		}
+	}
+	all := make([]api.Dedication, len(bySelector))
+	for i, selector := range slices.Sorted(maps.Keys(bySelector)) {
+		all[i] = callerOf(ctx).visibleDedication(bySelector[selector])
+		all[i].Hosts = slices.Compact(hosts[selector])
+	}
+	return singlePage(all), nil
+}

@@ -1,10 +1,6 @@
 package httpapi
 
 import (
-	"context"
-	"maps"
-	"slices"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/dedication"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -28,30 +24,6 @@ func (c *caller) visibleDedication(d *record.Dedication) api.Dedication {
 		}
 	}
 	return out
-}
-
-func (s agentHandlers) listDedications(
-	ctx context.Context, v *engine.View, _ *ReadParams,
-) (*opResponse[api.Page[api.Dedication]], error) {
-	agents, _, _ := knownAgents(ctx, v) // without agents, the stored ones are all
-	bySelector, hosts := map[string]*record.Dedication{}, map[string][]string{}
-	for d := range v.Dedications {
-		if len(d.Jobs) > 0 {
-			bySelector[d.Selector] = d
-		}
-	}
-	for i := range agents {
-		for _, d := range dedicationsOf(v, &agents[i]) {
-			bySelector[d.Selector] = d
-			hosts[d.Selector] = append(hosts[d.Selector], agents[i].Host)
-		}
-	}
-	all := make([]api.Dedication, len(bySelector))
-	for i, selector := range slices.Sorted(maps.Keys(bySelector)) {
-		all[i] = callerOf(ctx).visibleDedication(bySelector[selector])
-		all[i].Hosts = slices.Compact(hosts[selector])
-	}
-	return singlePage(all), nil
 }
 
 // addSetAside adds the dedications of an agent, its intruders and its further roles, as far as c may see them.
