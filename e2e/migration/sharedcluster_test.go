@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -64,8 +65,8 @@ func (c *sharedCluster) runningHost(job string) string {
 	return tasks[slices.IndexFunc(tasks, func(t api.Task) bool { return t.State == "running" })].Host
 }
 
-// deployImport imports one job, checks the advice in the report, and deploys it.
-func (c *sharedCluster) deployImport(advice string, args ...string) {
+// deployImport imports one job, checks the advice in the report, and deploys it. It returns the job's file.
+func (c *sharedCluster) deployImport(advice string, args ...string) string {
 	c.Helper()
 	dir := filepath.Join(c.TempDir(), "jobs")
 	c.Must(append(append([]string{"import"}, args...), "--dir", dir)...)
@@ -75,6 +76,17 @@ func (c *sharedCluster) deployImport(advice string, args ...string) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
 	require.NoError(c, err)
 	c.Must("deploy", files[0], "--yes")
+	return files[0]
+}
+
+// deployChange deploys a job file with another command.
+func (c *sharedCluster) deployChange(file string) {
+	c.Helper()
+	text, err := os.ReadFile(file)
+	require.NoError(c, err)
+	require.Contains(c, string(text), "sleep 1000")
+	require.NoError(c, os.WriteFile(file, bytes.ReplaceAll(text, []byte("sleep 1000"), []byte("sleep 2000")), 0o600))
+	c.Must("deploy", file, "--yes")
 }
 
 func TestSharedCluster_ImportedJobsStayOnTheirAgents(t *testing.T) {
@@ -93,7 +105,7 @@ func TestSharedCluster_ImportedJobsStayOnTheirAgents(t *testing.T) {
 	source := filepath.Join(t.TempDir(), "marathon.json")
 	require.NoError(t, os.WriteFile(source, []byte(`{"id": "proxy", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32,
 		"acceptedResourceRoles": ["slave_public"]}`), 0o600))
-	c.deployImport(proxy+"=slave_public", "marathon", source, "--jobs", "edge/test")
+	files := map[string]string{proxy: c.deployImport(proxy+"=slave_public", "marathon", source, "--jobs", "edge/test")}
 
 	constraint := auroratest.Object{"name": "dedicated",
 		"constraint": auroratest.Object{"value": auroratest.Object{"negated": false, "values": []string{"nobody/ml"}}}}
@@ -102,7 +114,7 @@ func TestSharedCluster_ImportedJobsStayOnTheirAgents(t *testing.T) {
 		Update:    auroratest.Object{"updateGroupSize": 1, "minWaitInInstanceRunningMs": 100},
 		Config:    auroratest.Object{"constraints": []any{constraint}}})
 	c.Must("agent", "dedicate", "dedicated=nobody/ml", "--to", "analytics/*/*", "--yes")
-	c.deployImport("perigee agent dedicate dedicated=nobody/ml --to 'analytics/*/*'",
+	files[model] = c.deployImport("perigee agent dedicate dedicated=nobody/ml --to 'analytics/*/*'",
 		"aurora", aurora.URL, "--jobs", "analytics/test")
 
 	c.Must("deploy", "--detach", c.JobFile("filler", fmt.Sprintf(
@@ -110,7 +122,7 @@ func TestSharedCluster_ImportedJobsStayOnTheirAgents(t *testing.T) {
 	c.AwaitReady(filler, 2)
 
 	for _, job := range []string{proxy, model} {
-		c.Must("bounce", job, "--wait")
+		c.deployChange(files[job])
 		host := c.runningHost(job)
 		drain := c.CLI("agent", "drain", host)
 		require.Zero(t, drain.Code, drain.Stderr)
