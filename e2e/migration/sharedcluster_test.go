@@ -119,7 +119,7 @@ func TestSharedCluster_ImportedJobsStayOnTheirAgents(t *testing.T) {
 
 	c.Must("deploy", "--detach", c.JobFile("filler", fmt.Sprintf(
 		"job: %s\nkind: service\ncommand: sleep 1000\ninstances: 4\nresources: {cpus: 0.9, memory: 32MiB}\n", filler)))
-	c.AwaitReady(filler, 2)
+	c.Await(filler, "the shared agent is full", func() bool { return c.GetJob(filler).Tasks.Ready == 2 })
 
 	for _, job := range []string{proxy, model} {
 		c.deployChange(files[job])
