@@ -177,8 +177,8 @@ func activateCommand(a *app) *cobra.Command {
 	var f holdFlags
 	c := &cobra.Command{
 		Use: "activate [HOST...]", Short: "Place new tasks on agents again",
-		Long: `Ends the drains of an agent. If it is also frozen or decommissioned, it stays so until you
-activate it again. For an area, such as a rack, ends only the holds that were requested for it.`,
+		Long: `Ends the drains of an agent, or else its freezes, or else its decommission: activate it once
+for each. For an area, such as a rack, ends only the holds that were requested for it.`,
 		Example:           "  perigee agent activate 10.0.0.7\n  perigee agent activate rack=r1",
 		ValidArgsFunction: completeAgents(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {

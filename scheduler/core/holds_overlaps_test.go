@@ -136,6 +136,17 @@ func TestActivate_EndsADrainBeforeADecommission(t *testing.T) {
 	require.Equal(t, "drained by ann", c.core.placer.HoldReason("a1"))
 }
 
+func TestActivate_EndsAFreezeBeforeADecommission(t *testing.T) {
+	c := parallelCluster(t, 1)
+	host := []string{"a0"}
+	c.must(HoldAgents{Hosts: host, Decommission: true})
+	c.must(HoldAgents{Hosts: host})
+	c.must(ReleaseAgents{Hosts: host})
+	require.Equal(t, "decommissioned by ann", c.core.placer.HoldReason("a0"))
+	c.must(ReleaseAgents{Hosts: host})
+	require.Empty(t, c.core.placer.HoldReason("a0"))
+}
+
 func TestDecommission_EndsWithTheHoldsThatLedToIt(t *testing.T) {
 	w := newLeaderWorld(t)
 	w.do("agents a1 cpus=4 mem=4096")

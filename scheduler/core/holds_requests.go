@@ -158,11 +158,13 @@ func (h *holds) release(op ReleaseAgents) (Result, *Error) {
 	return Result{Changed: count > 0 || hasEndedArea, Count: count}, nil
 }
 
-// activate ends the drains of a machine, which may be nil. Only if it has none does it end the other holds of users:
-// whoever has drained the machine with many others may not know that it is also broken.
+// activate ends a machine's drains, or else its freezes, or else its decommissions: whoever has held it with many
+// others may not know that it is also broken. m may be nil.
 func (h *holds) activate(m *hostHold) {
-	isDrain := func(each hold.Hold) bool { return each.Request.Kind == hold.Drain }
-	if h.endHolds(m, "", isDrain) || h.endHolds(m, "", hold.Hold.IsUsers) {
-		h.edit(m).KeptBatch = ""
+	for _, kind := range []record.HoldKind{hold.Drain, hold.Freeze, hold.Decommission} {
+		if h.endHolds(m, "", func(each hold.Hold) bool { return each.Request.Kind == kind }) {
+			h.edit(m).KeptBatch = ""
+			return
+		}
 	}
 }

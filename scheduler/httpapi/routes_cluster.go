@@ -177,8 +177,9 @@ func (r routes) cluster() {
 		agents.decommissionAgents)
 	write(r, operation{id: "activate-agents", route: "POST " + agentsPath + "/activate",
 		summary: "Place new tasks on agents again",
-		description: "For an area, ends the holds that were requested for it. For an agent, ends its drains or, " +
-			"if it has none, its other holds. Agents that are still held are named in `warnings` instead of `hosts`.",
+		description: "For an area, ends the holds that were requested for it. For an agent, ends its drains, " +
+			"or else its freezes, or else its decommissions. Agents that are still held are named in `warnings` " +
+			"instead of `hosts`.",
 		perm: operator(ofCluster), maxBody: maxSpecBody, extraStatuses: []int{http.StatusNotFound}},
 		agents.activateAgents)
 	read(r, operation{id: "list-dedications", route: "GET /v1/dedications",

@@ -87,6 +87,13 @@ func (h *holdChecks) hasDrain(host string, at int64) bool {
 	})
 }
 
+// hasFreeze is like hasDrain.
+func (h *holdChecks) hasFreeze(host string, at int64) bool {
+	return slices.ContainsFunc(h.byHost[host], func(r requestedHold) bool {
+		return !r.Drain && !r.Decommission && r.area == "" && h.isLive(r, at)
+	})
+}
+
 func (c *checks) observeHoldRequest(audit *record.Event) {
 	r := c.w.users.byName[audit.Actor]
 	if r == nil {
@@ -99,7 +106,10 @@ func (c *checks) observeHoldRequest(audit *record.Event) {
 	case core.ReleaseAgents:
 		for _, host := range op.Hosts {
 			endsOnlyDrains := c.holds.hasDrain(host, audit.At)
-			c.holds.forget(host, func(r requestedHold) bool { return r.isDrain() || !endsOnlyDrains })
+			endsNoDecommission := c.holds.hasFreeze(host, audit.At)
+			c.holds.forget(host, func(r requestedHold) bool {
+				return r.isDrain() || !endsOnlyDrains && !(r.Decommission && endsNoDecommission)
+			})
 		}
 		for host := range c.holds.byHost {
 			c.holds.forget(host, func(r requestedHold) bool { return slices.Contains(op.Areas, r.area) })
