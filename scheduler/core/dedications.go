@@ -59,7 +59,8 @@ func (d *dedications) dedicate(op DedicateAgents, actor string) (result Result, 
 		if old != nil && slices.Equal(old.Jobs, op.Jobs) && old.Reason == op.Reason {
 			continue
 		}
-		d.store(&record.Dedication{Selector: selector, Jobs: op.Jobs, Reason: op.Reason, By: actor, At: d.now})
+		d.store(&record.Dedication{Selector: selector, Jobs: op.Jobs, Reason: op.Reason, By: actor, At: d.now,
+			EarlierJobs: old.GetEarlierJobs()})
 		result.Changed = true
 	}
 	d.applyChanges()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 const (
@@ -22,6 +23,7 @@ func TestDedications_AdmitOnlyListedJobsThatAsk(t *testing.T) {
 	for name, test := range map[string]struct{ job, fields, hosts, why string }{
 		"asks":               {model, asks, "ml", "open is not dedicated"},
 		"by attribute":       {model, `,"constraints":["pool = ml"]`, "ml", "must meet pool = ml"},
+		"by host":            {model, `,"constraints":["host = ml"]`, "ml", "must meet host = ml"},
 		"does not ask":       {model, "", "open", "does not ask for that"},
 		"negated constraint": {model, `,"constraints":["pool != web"]`, "open", "does not ask for that"},
 		"another team":       {"shop/devel/web", "", "open", "ml is dedicated to other jobs"},
@@ -55,6 +57,28 @@ func TestDedications_AurorasAttributeIsADefault(t *testing.T) {
 	require.Equal(t, "ml", c.hosts("shop/devel/web"))
 	c.failOver()
 	require.Empty(t, c.core.Observe().Agents[0].Dedications)
+}
+
+func TestDedications_AurorasConstraintAsksForAHostThatIsDedicatedByName(t *testing.T) {
+	c := newSharedCluster(t)
+	c.join("ml", 4, 0, "dedicated=analytics/ml")
+	c.submit(forAnalytics("ml"))
+	c.serve(model, 1, 1, `,"constraints":["dedicated = analytics/ml"]`)
+	require.Equal(t, "ml", c.hosts(model))
+}
+
+func TestDedications_JobsFromBeforeTheUpgradeNeedNotAsk(t *testing.T) {
+	const selector, other = "dedicated=analytics/ml", "analytics/prod/other"
+	c := newSharedCluster(t)
+	c.join("ml", 4, 0, selector, "gpu=yes")
+	c.core.placer.SetDedication(selector, &record.Dedication{Selector: selector, EarlierJobs: []string{model}})
+	c.submit(forAnalytics(selector))
+	c.failOver()
+	for _, job := range []string{model, other} {
+		c.serve(job, 1, 1, `,"constraints":["gpu = yes"]`)
+	}
+	require.Equal(t, "ml", c.hosts(model))
+	require.Empty(t, c.hosts(other))
 }
 
 func TestDedications_EarlierTasksStayUntilARebalance(t *testing.T) {

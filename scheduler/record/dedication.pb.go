@@ -28,10 +28,12 @@ type Dedication struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Selector string                 `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"` // a host name, or attribute=value
 	// Patterns of the admitted jobs. Without any, the record opens agents that their attribute would dedicate.
-	Jobs          []string `protobuf:"bytes,2,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	Reason        string   `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	By            string   `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
-	At            int64    `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
+	Jobs   []string `protobuf:"bytes,2,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	Reason string   `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	By     string   `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	At     int64    `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
+	// The jobs that used the agents in a release without dedications. While they are admitted, they need not ask.
+	EarlierJobs   []string `protobuf:"bytes,6,rep,name=earlier_jobs,proto3" json:"earlier_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,18 +103,26 @@ func (x *Dedication) GetAt() int64 {
 	return 0
 }
 
+func (x *Dedication) GetEarlierJobs() []string {
+	if x != nil {
+		return x.EarlierJobs
+	}
+	return nil
+}
+
 var File_scheduler_record_dedication_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_dedication_proto_rawDesc = "" +
 	"\n" +
-	"!scheduler/record/dedication.proto\x12\x11perigee.record.v1\"t\n" +
+	"!scheduler/record/dedication.proto\x12\x11perigee.record.v1\"\x98\x01\n" +
 	"\n" +
 	"Dedication\x12\x1a\n" +
 	"\bselector\x18\x01 \x01(\tR\bselector\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x0e\n" +
-	"\x02at\x18\x05 \x01(\x03R\x02atB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x02at\x18\x05 \x01(\x03R\x02at\x12\"\n" +
+	"\fearlier_jobs\x18\x06 \x03(\tR\fearlier_jobsB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_dedication_proto_rawDescOnce sync.Once

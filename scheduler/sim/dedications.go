@@ -117,7 +117,7 @@ func (all dedicatedTo) obstacle(job string, spec *parsedSpec) string {
 	}
 	selectsOne := slices.ContainsFunc(spec.Constraints, func(condition string) bool {
 		attribute, _, _ := strings.Cut(condition, " = ")
-		return all[attribute] != nil
+		return all[attribute] != nil || attribute == "host" || attribute == "dedicated"
 	})
 	asks := spec.Dedicated || spec.PerAgent || selectsOne
 	if len(all) > 0 && !asks {

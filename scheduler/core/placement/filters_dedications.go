@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/constraint"
 	"github.com/perigee-sched/perigee/scheduler/core/dedication"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -54,12 +55,15 @@ func selectingAttributes(constraints []constraint.Constraint) (names []string) {
 	return names
 }
 
-// asksFor reports whether a class asks for the agents with some dedications. A per-agent service need not ask.
+// asksFor reports whether a class asks for the agents with some dedications. A per-agent service need not ask, nor a
+// job that used the agents before they kept anybody off.
 func (cl *Class) asksFor(set dedication.Set) bool {
-	isSelected := func(d *record.Dedication) bool {
-		return slices.Contains(cl.selecting, dedication.AttributeOf(d.Selector))
+	selects := func(attribute string) bool { return slices.Contains(cl.selecting, attribute) }
+	isWanted := func(d *record.Dedication) bool {
+		return selects(dedication.AttributeOf(d.Selector)) || slices.Contains(d.EarlierJobs, cl.Job)
 	}
-	return cl.wantsDedicated || cl.isPerAgent || slices.ContainsFunc(set, isSelected)
+	namesAgents := selects(constraint.Host) || selects(api.DedicatedAttribute)
+	return cl.wantsDedicated || cl.isPerAgent || namesAgents || slices.ContainsFunc(set, isWanted)
 }
 
 // mayUse reports whether a class may run on an agent with some dedications.

@@ -25,13 +25,14 @@ func (s *snapshot) admitEarlierJobs() {
 	admitted := map[string]*record.Dedication{}
 	for _, key := range slices.Sorted(maps.Keys(s.jobs)) {
 		for _, value := range s.jobs[key].dedicatedValues(valueByAgent, values) {
-			if (dedication.Set{dedication.Default(value)}).Admits(key) {
-				continue
-			}
 			if admitted[value] == nil {
 				admitted[value] = dedication.Default(value)
 			}
-			admitted[value].Jobs = append(admitted[value].Jobs, key)
+			d := admitted[value]
+			d.EarlierJobs = append(d.EarlierJobs, key)
+			if !(dedication.Set{dedication.Default(value)}).Admits(key) {
+				d.Jobs = append(d.Jobs, key)
+			}
 		}
 	}
 	for _, value := range slices.Sorted(maps.Keys(admitted)) {

@@ -32,6 +32,7 @@ func TestState_AdmitsTheJobsThatUseDedicatedAgents(t *testing.T) {
 			d, _ := after[record.DedicationKey("dedicated=analytics/ml")].(*record.Dedication)
 			if test.isAdmitted {
 				require.Equal(t, []string{"analytics/*/*", site}, d.GetJobs())
+				require.Equal(t, []string{site}, d.GetEarlierJobs())
 			} else {
 				require.Nil(t, d)
 			}
