@@ -70,4 +70,8 @@ resources: {cpus: 3, memory: 64MiB}
 	}
 	require.Regexp(t, `\nstop \S+\n`, out)
 	require.Contains(t, w.Must("agent", "list", "--held"), "autoscale")
+
+	chosen := regexp.MustCompile(`\nstop (\S+)`).FindStringSubmatch(out)[1]
+	w.Must("agent", "freeze", chosen, "--reason", "forensics")
+	require.NotContains(t, step(cloud), "stop "+chosen+"\n")
 }
