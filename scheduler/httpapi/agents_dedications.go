@@ -73,6 +73,7 @@ func (s agentHandlers) undedicateAgents(
 	}
 	open, warnings := selected.withoutDedicated(s.Scheduler.View())
 	warnings = core.JoinWarnings(selected.absenceWarnings(unstored), warnings)
+	warnings = core.JoinWarnings(warnings, selected.strandedWarnings(open))
 	return reply(api.AgentsChanged{Hosts: open, Changed: result.Changed, Warnings: warnings}), nil
 }
 
@@ -317,6 +318,33 @@ func (d *dedicationSelection) withoutDedicated(v *engine.View) (open, warnings [
 		return true
 	})
 	return open, groups.warnings()
+}
+
+// strandedWarnings names the jobs on hosts that are open now, which run only on dedicated agents.
+func (d *dedicationSelection) strandedWarnings(open []string) []string {
+	deploys := map[*record.Deploy]string{} // with their jobs
+	for _, host := range open {
+		for _, a := range d.bySelector[host] {
+			d.view.AgentTasks(a.ID, "", func(t *record.Task) bool {
+				if !t.State.Terminal() {
+					deploys[d.view.Deploy(t.Job, t.Deploy)] = t.Job
+				}
+				return true
+			})
+		}
+	}
+	jobs := map[string]bool{}
+	for deploy, job := range deploys {
+		if spec, err := api.ParseSpec(deploy.GetSpec()); err == nil && spec.Dedicated {
+			jobs[job] = true
+		}
+	}
+	if len(jobs) == 0 {
+		return nil
+	}
+	const maxNamed = 5
+	return []string{english.List(slices.Sorted(maps.Keys(jobs)), maxNamed) + " can start no more tasks there: " +
+		"remove `dedicated: true`, or dedicate other agents"}
 }
 
 func (s agentHandlers) listDedications(

@@ -109,6 +109,18 @@ func TestUndedicate_SaysWhatStaysDedicated(t *testing.T) {
 	})
 }
 
+func TestUndedicate_NamesTheJobsThatLoseTheirAgents(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.addAgents()
+		w.dedicate("rack=r1", "web/*/*")
+		w.put("web/prod/hello", strings.Replace(service, "{", `{"dedicated":true,`, 1))
+		w.awaitRunning("web/prod/hello", 2)
+		require.Equal(t, []string{"web/prod/hello can start no more tasks there: remove `dedicated: true`, " +
+			"or dedicate other agents"}, w.undedicate("rack=r1").Warnings)
+	})
+}
+
 func TestDedicate_BadInput(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t)
