@@ -37,6 +37,9 @@ func (n *Neighbors) Remains() string {
 // BeginListing notes that the master's list of agents has been requested.
 func (p *Placer) BeginListing() { p.listingSince = p.now }
 
+// executorExitTime is how long an executor may be listed after its last task, in ms.
+const executorExitTime = 60_000
+
 // syncNeighbors updates what other frameworks have on an agent, from its entry in the master's list. In a role that
 // they share with the scheduler, that is whatever its own tasks and executors do not explain.
 func (p *Placer) syncNeighbors(a *agent, known *Agent) {
@@ -44,8 +47,9 @@ func (p *Placer) syncNeighbors(a *agent, known *Agent) {
 	a.neighbors.Volumes += p.foreignVolumes(known.Storage)
 	excess := known.Allocated.Above(a.used.Minus(a.volumeDisk))
 	isSettled := a.changedAt <= p.listingSince && a.starts.inFlight == 0
+	mayHaveExecutors := a.lingering > 0 || p.now < a.changedAt+executorExitTime
 	switch {
-	case p.isOnlyExecutors(excess):
+	case mayHaveExecutors && p.isOnlyExecutors(excess):
 		excess = Amounts{}
 	case !isSettled: // the list may still count tasks that have ended
 		excess = excess.Above(a.allocation.released).Above(p.Overhead.Times(int64(a.lingering)))
