@@ -165,7 +165,8 @@ func (p *planner) checkCluster() {
 		p.Warnings = append(p.Warnings, f.Warnings()...)
 	}
 	p.checkCompetingTasks()
-	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && p.isProduction() && p.mayFitByPreemption() {
+	mayPreempt := p.isProduction() && p.spec.MesosRole == "" // an agent's status does not say in which role tasks run
+	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && mayPreempt && p.mayFitByPreemption() {
 		p.warnf("the job does not fit in the resources that are free now, but the deploy may make room by " +
 			"preempting tasks outside production")
 	}
