@@ -127,7 +127,8 @@ func TestSharedCluster_ImportedJobsStayOnTheirAgents(t *testing.T) {
 		drain := c.CLI("agent", "drain", host)
 		require.Zero(t, drain.Code, drain.Stderr)
 		if job == proxy {
-			require.Contains(t, drain.Stderr, "other frameworks have tasks that use 0.5 CPUs")
+			// In a shared role, Mesos's sum may still include the executor that is exiting.
+			require.Regexp(t, `other frameworks have tasks that use 0\.51? CPUs`, drain.Stderr)
 			require.NotContains(t, drain.Stderr, "switched off")
 		} else {
 			require.Contains(t, drain.Stderr, "is empty and can be switched off")
