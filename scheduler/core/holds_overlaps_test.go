@@ -87,7 +87,7 @@ func TestHolds_ReplaceOthersOnlyByNameAndForAtLeastAsLong(t *testing.T) {
 	}{
 		"a freeze stops a drain":          {drain, freeze, 1},
 		"a drain follows a freeze":        {freeze, drain, 1},
-		"a drain follows a decommission":  {decommission, drain, 1},
+		"a drain keeps a decommission":    {decommission, drain, 2},
 		"a freeze keeps a decommission":   {decommission, freeze, 2},
 		"a timed freeze keeps a freeze":   {freeze, HoldAgents{Until: minute}, 2},
 		"a timed freeze keeps a drain":    {drain, HoldAgents{Until: minute}, 2},

@@ -81,7 +81,8 @@ func (s agentHandlers) holdAgents(
 	} else {
 		out.Body.Warnings = s.sourceWarnings(ctx, sources.JobsOn(before, selected.hosts)...)
 	}
-	out.Body.Warnings = append(out.Body.Warnings, selected.warnings()...)
+	replaced := core.JoinWarnings(replacementWarnings(before, s.Scheduler.View(), selected.hosts))
+	out.Body.Warnings = slices.Concat(out.Body.Warnings, replaced, selected.warnings())
 	return out, nil
 }
 

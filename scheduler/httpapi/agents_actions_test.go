@@ -196,7 +196,7 @@ func testFreeze_ByAConditionStopsNoDrain(t *testing.T) {
 		return w.do("POST", "/v1/agents/drain", `{"agents":["host-1"]}`).status == http.StatusOK
 	})
 	require.Contains(t, w.do("POST", "/v1/agents/freeze", `{"where":["rack=r1"]}`).body, "host-1 is still drained")
-	require.JSONEq(t, `{"hosts":["host-1"],"changed":true}`,
+	require.Regexp(t, `^{"hosts":\["host-1"\],"changed":true,"warnings":\["host-1 is no longer drained[^"]*"\]}`,
 		w.do("POST", "/v1/agents/freeze", `{"agents":["host-1"]}`).body)
 	require.Equal(t, api.AgentFrozen, read[api.Agent](w, "/v1/agents/host-1").Hold.State)
 }

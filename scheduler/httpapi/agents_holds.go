@@ -75,6 +75,19 @@ func drainWarnings(v *engine.View, hosts []string) (warnings []string) {
 	return warnings
 }
 
+// replacementWarnings names the freezes and drains that a request has ended.
+func replacementWarnings(before, after *engine.View, hosts []string) (warnings []string) {
+	for _, host := range hosts {
+		now := after.Hold(host)
+		for _, each := range before.Hold(host).Holds {
+			if each.IsUsers() && !now.Has(each.Request.Kind) {
+				warnings = append(warnings, host+" is no longer "+hold.Describe(each.Request))
+			}
+		}
+	}
+	return warnings
+}
+
 func describeRemainingHold(host string, s hold.State) string {
 	remedy := "run `perigee agent activate " + host + "`"
 	if s.Kind() == hold.Maintenance {

@@ -129,7 +129,7 @@ func (h *holdChecks) forgetReplaced(op core.HoldAgents, at int64) {
 	for _, host := range op.Hosts {
 		h.forget(host, func(r requestedHold) bool {
 			outlasts := op.Until != 0 && r.Until == 0
-			return r.isDrain() != op.Drain && !outlasts
+			return !r.Decommission && r.isDrain() != op.Drain && !outlasts
 		})
 	}
 }
