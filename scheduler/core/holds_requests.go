@@ -26,8 +26,23 @@ func (h *holds) hold(op HoldAgents, actor string) (Result, *Error) {
 	h.holdAreas(template, op.Areas)
 	h.endReplaced(op, template)
 	count := len(h.unsettled)
+	drained := h.drainedBefore(template)
 	h.settle()
+	for _, host := range drained {
+		h.reopenDrain(host)
+	}
 	return Result{Changed: true, Count: count}, nil
+}
+
+// drainedBefore returns the machines of a drain or decommission that are drained already. Other frameworks may have
+// started tasks there since, so their drains end again with the next list of agents.
+func (h *holds) drainedBefore(r *record.HoldRequest) []string {
+	if r.Kind == hold.Freeze || h.listing.asOf == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(sortedKeys(h.unsettled), func(host string) bool {
+		return h.unsettled[host].state.Phase != hold.Drained
+	})
 }
 
 // holdHost adds a copy of template to the requests that name a host.

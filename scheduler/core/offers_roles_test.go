@@ -170,3 +170,25 @@ func TestNeighbors_NewLeaderListsThemBeforeItEndsADrain(t *testing.T) {
 	require.Len(t, reasons, 1)
 	require.Contains(t, reasons[0], "other frameworks have tasks")
 }
+
+func TestNeighbors_RepeatedDrainListsThemAgain(t *testing.T) {
+	c := newSharedCluster(t)
+	shared := c.join("shared", 4, 0)
+	c.run(1)
+	var reasons []string
+	c.seen = func(r Ready) {
+		for _, e := range r.Events {
+			if e.Type == "agent.drained" {
+				reasons = append(reasons, e.Reason)
+			}
+		}
+	}
+	for _, cpus := range []int64{0, 1000} {
+		shared.neighbors.Used.CPUs = cpus
+		c.submit(HoldAgents{Hosts: []string{"shared"}, Drain: true})
+		c.run(3)
+	}
+	require.Len(t, reasons, 2)
+	require.Empty(t, reasons[0])
+	require.Contains(t, reasons[1], "other frameworks have tasks")
+}
