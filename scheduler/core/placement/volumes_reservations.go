@@ -223,8 +223,6 @@ func (p *Placer) Misplaced(cl *Class) (at *record.Task, reason string) {
 			reason = "it breaks a rule: " + broken[0].describe(cl)
 		case a != nil && cl.violatesApart(a):
 			reason = cl.apartTexts()
-		case a != nil && a.registered && !cl.mayUse(a.dedications):
-			reason = "that agent " + cl.dedicationProblem(a)
 		case !u.ShouldMove(r.At):
 			continue
 		case u.short != 0:
