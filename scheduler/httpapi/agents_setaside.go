@@ -65,13 +65,3 @@ func describeDeparture(v *engine.View, t *record.Task) string {
 	}
 	return "moves with `perigee rebalance`, or with a drain"
 }
-
-// othersOn returns what other frameworks have on an agent, or nil.
-func othersOn(a *placement.Status) *api.OtherFrameworks {
-	n := a.Neighbors
-	remains := n.Remains()
-	if remains == "" && len(n.Roles) == 0 {
-		return nil
-	}
-	return &api.OtherFrameworks{Used: resources(n.Used), Volumes: n.Volumes, ReservedFor: n.Roles, Remains: remains}
-}

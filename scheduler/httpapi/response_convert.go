@@ -315,3 +315,13 @@ func readyWaitOf(t *record.Task) string {
 	}
 	return t.ReadyWait()
 }
+
+// othersOn returns what other frameworks have on an agent, or nil.
+func othersOn(a *placement.Status) *api.OtherFrameworks {
+	n := a.Neighbors
+	remains := n.Remains()
+	if remains == "" && len(n.Roles) == 0 {
+		return nil
+	}
+	return &api.OtherFrameworks{Used: resources(n.Used), Volumes: n.Volumes, ReservedFor: n.Roles, Remains: remains}
+}
