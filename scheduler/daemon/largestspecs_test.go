@@ -97,6 +97,8 @@ var fieldValues = map[string]func(s size) object{
 	"logs":         fixed(`{"logs": {"keep": 2}}`),
 	"outputs":      func(s size) object { return object{"outputs": s.list(`"#/**/{a,b}*"`)} },
 	"constraints":  func(s size) object { return object{"constraints": s.conditions()} },
+	"dedicated":    fixed(`{"dedicated": true}`),
+	"mesos_role":   fixed(`{"mesos_role": "slave_public"}`),
 	"prefer":       func(s size) object { return object{"prefer": s.conditions()} },
 	"limits":       func(s size) object { return object{"limits": s.table("a#", `1`)} },
 	"spread":       fixed(`{"instances": 1000, "spread": "host"}`),
