@@ -58,6 +58,7 @@ func (t *tenant) allowAllFields(c *config.Server) {
 	c.Balancer.URL, c.Outputs.URL, c.Identity.Issuer = stub.URL, stub.URL, stub.URL
 	c.Images.Privileges, c.Images.CNINetwork = "heavy=NET_ADMIN,heavy=/dev/fuse,heavy=privileged", "bridge"
 	c.Images.Networks = "heavy=backend"
+	c.Mesos.Roles = "heavy/*/*=slave_public"
 	c.Secrets.Key = filepath.Join(t.TempDir(), "key")
 	_, err := secrets.AddKey(c.Secrets.Key)
 	require.NoError(t, err)
