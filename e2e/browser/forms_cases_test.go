@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -177,10 +178,14 @@ func agentForms() map[string]formCase {
 				prepare: func(s *scene) string {
 					s.Cleanup(func() {
 						s.ok(s.ActivateAgents(s.Ctx, api.AgentsRequest{Agents: []string{"rack=r1", host}}, anyhow))
-						s.ok(s.ActivateAgents(s.Ctx, agents, anyhow)) // the first may have ended only a drain
+						s.ok(s.ActivateAgents(s.Ctx, agents, anyhow)) // the first ends only one kind of hold
 					})
+					frozen := agents
+					if strings.Contains(route, "=") { // a rack's form ends only the holds of the rack
+						frozen = api.AgentsRequest{Agents: []string{"rack=r1"}}
+					}
 					if name == "activate" {
-						s.ok(s.FreezeAgents(s.Ctx, agents, anyhow))
+						s.ok(s.FreezeAgents(s.Ctx, frozen, anyhow))
 					}
 					return path(name)
 				},
