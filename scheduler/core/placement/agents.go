@@ -198,7 +198,8 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		p.setAttributes(a, known.Host, known.Attributes)
 		wasSetAside := a.otherRole != "" || a.shares != nil
 		isResized := p.syncRoles(a, known)
-		joined = joined || known.Active && (hasReturned || isResized)
+		addsCapacity := known.Active && (hasReturned || isResized)
+		joined = joined || addsCapacity
 		if isResized && (wasSetAside || a.shares != nil) {
 			p.Recheck(a.id)
 		}
