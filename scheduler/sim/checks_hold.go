@@ -108,7 +108,8 @@ func (c *checks) observeHoldRequest(audit *record.Event) {
 			endsOnlyDrains := c.holds.hasDrain(host, audit.At)
 			endsNoDecommission := c.holds.hasFreeze(host, audit.At)
 			c.holds.forget(host, func(r requestedHold) bool {
-				return r.isDrain() || !endsOnlyDrains && !(r.Decommission && endsNoDecommission)
+				isSpared := endsOnlyDrains || r.Decommission && endsNoDecommission
+				return r.isDrain() || !isSpared
 			})
 		}
 		for host := range c.holds.byHost {
