@@ -49,7 +49,8 @@ func (s *state) observeOutcome(t *task, failed bool) {
 	agent := t.rec.Agent
 	s.placer.NoteOutcome(agent, failed)
 	work := suspect.Work{Job: t.rec.Job, Version: t.class.generation, Group: t.rec.Group}
-	isRelevant := s.suspicion.tracker.Observe(suspect.Outcome{Work: work, Agent: agent, At: s.now, Failed: failed})
+	isRelevant := s.suspicion.tracker.Observe(suspect.Outcome{Work: work, Agent: agent, Since: t.rec.LaunchedAt,
+		At: s.now, Failed: failed, IsLocal: failed && t.fault() == faultMachine})
 	if isRelevant || s.suspicion.agents[agent] {
 		s.scheduleReview()
 	}

@@ -68,6 +68,21 @@ func TestSuspect_ReturnsAfterOneMoreFailure(t *testing.T) {
 	require.Equal(t, []string{"a0"}, c.suspects())
 }
 
+func TestSuspect_NotAfterASharedOutageOfPackedRuns(t *testing.T) {
+	c := newBrokenCluster(t, 10)
+	c.broken["a0"] = exitsWith1
+	for i := range 6 {
+		c.startRun(fmt.Sprint("test", i%3), `"retries":1,"restart":{"min":"10s"},"prefer":["host = a0"]`)
+		c.pass(300)
+	}
+	clear(c.broken)
+	c.pass(minute)
+	for i := range 3 {
+		require.NotNil(t, c.core.jobByKey[fmt.Sprint("ci/prod/test", i)].rec.Results.GetLast(), "a retry has succeeded")
+	}
+	require.Empty(t, c.suspects())
+}
+
 func TestSuspect_AtMostATenthOfTheAgents(t *testing.T) {
 	c := newBrokenCluster(t, 20)
 	for _, name := range []string{"a0", "a1", "a2"} {

@@ -35,8 +35,11 @@ type Work struct {
 type Outcome struct {
 	Work
 	Agent  string
+	Since  int64 // when the task was launched, Unix ms
 	At     int64 // Unix ms
 	Failed bool
+	// IsLocal means that the cause of the failure is known to be on the agent, such as its full disk.
+	IsLocal bool
 }
 
 // Tracker remembers recent outcomes. Those of an agent or a Work count only from its first failure. So a healthy
@@ -50,14 +53,15 @@ type Tracker struct {
 }
 
 type agent struct {
-	outcomes  []Outcome // oldest first
-	failures  int       // its part of Tracker.failures
-	successes int       // since its last failure
-	isDue     bool      // several jobs have failed there, one of them since Settle
+	outcomes  []*outcome // oldest first
+	failures  int        // its part of Tracker.failures
+	successes int        // since its last failure
+	isDue     bool       // several jobs have failed there, one of them since Settle
 }
 
 type work struct {
-	samples  []sample // oldest first
+	samples  []sample   // oldest first
+	doubtful []*outcome // its latest failures that an outage may explain
 	failedAt int64
 }
 
@@ -78,13 +82,18 @@ func (t *Tracker) Observe(o Outcome) (isRelevant bool) {
 		t.failures++
 	}
 	a, w := t.agents[o.Agent], t.works[o.Work]
+	if a == nil && w == nil {
+		return false
+	}
+	kept := newOutcome(o)
 	if a != nil {
-		a.add(o)
+		a.add(kept)
 	}
 	if w != nil {
 		w.add(o)
+		w.ruleOutOutages(kept)
 	}
-	return (a != nil || w != nil) && len(t.works) >= minJobs
+	return len(t.works) >= minJobs
 }
 
 // Watch keeps the outcomes on an agent even if none has failed.
@@ -139,14 +148,14 @@ func (t *Tracker) age(now int64) {
 	t.failures >>= windows
 	for id, a := range t.agents {
 		a.failures >>= windows
-		if !slices.ContainsFunc(a.outcomes, func(o Outcome) bool { return o.Failed && now-o.At < window }) {
+		if !slices.ContainsFunc(a.outcomes, func(o *outcome) bool { return o.Failed && now-o.At < window }) {
 			delete(t.agents, id)
 		}
 	}
 	maps.DeleteFunc(t.works, func(_ Work, w *work) bool { return now-w.failedAt >= window })
 }
 
-func (a *agent) add(o Outcome) {
+func (a *agent) add(o *outcome) {
 	if len(a.outcomes) == agentOutcomes {
 		i := a.leastTelling()
 		a.outcomes = slices.Delete(a.outcomes, i, i+1)
@@ -159,7 +168,7 @@ func (a *agent) add(o Outcome) {
 	}
 	a.failures++
 	a.successes = 0
-	a.isDue = slices.ContainsFunc(a.outcomes, func(other Outcome) bool { return other.Failed && other.Job != o.Job })
+	a.isDue = slices.ContainsFunc(a.outcomes, func(other *outcome) bool { return other.Failed && other.Job != o.Job })
 }
 
 // leastTelling returns the index of the outcome to drop. That is the oldest, unless one job's failures are displacing
@@ -167,10 +176,10 @@ func (a *agent) add(o Outcome) {
 func (a *agent) leastTelling() int {
 	const middle = agentOutcomes / 2
 	job := a.outcomes[middle].Job
-	if slices.ContainsFunc(a.outcomes[middle:], func(o Outcome) bool { return !o.Failed || o.Job != job }) {
+	if slices.ContainsFunc(a.outcomes[middle:], func(o *outcome) bool { return !o.Failed || o.Job != job }) {
 		return 0
 	}
-	return slices.IndexFunc(a.outcomes, func(o Outcome) bool { return o.Job == job })
+	return slices.IndexFunc(a.outcomes, func(o *outcome) bool { return o.Job == job })
 }
 
 func (w *work) add(o Outcome) {

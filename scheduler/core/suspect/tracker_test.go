@@ -1,8 +1,10 @@
 package suspect
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,7 +34,7 @@ func TestReview(t *testing.T) {
 		"two jobs fail only there":     {twoJobsFail, "a"},
 		"three services fail once":     {"xa- ya- za- " + times("xb+ yb+ zc+ ", 3), "a"},
 		"half of the tasks fail":       {times("xa- ya+ ya- xa+ xb+ yb+ xc+ yc+ xd+ yd+ ", 8), "a"},
-		"one job floods it":            {twoJobsFail + times("xa- ", 500), "a"},
+		"one job floods it":            {twoJobsFail + times("xa- ", 500) + "xb+", "a"},
 		"two flakes":                   {"xa- ya- xb+ yb+", ""},
 		"one job":                      {times("xa- xb+ ", 50), ""},
 		"one job, and a flake":         {times("xa- xb+ ", 50) + "ya- yb+", ""},
@@ -87,4 +89,32 @@ func TestTracker_IsBounded(t *testing.T) {
 	}
 	require.LessOrEqual(t, len(tracker.agents), maxAgents)
 	require.LessOrEqual(t, len(tracker.works), maxWorks)
+}
+
+func TestReview_CountsFailuresOfOneOutageOnce(t *testing.T) {
+	const failedAt, failures = 100_000, 6
+	for name, c := range map[string]struct {
+		apart, retryAfter int64 // between the failures, and until each one's Work starts elsewhere, in ms
+		isLocal           bool
+		want              string
+	}{
+		"a brief outage":                  {apart: 300, retryAfter: 10_000},
+		"a long outage, and late retries": {apart: 20_000, retryAfter: 200_000},
+		"it works elsewhere at that time": {apart: 300, retryAfter: -1000, want: "a"},
+		"it works elsewhere in between":   {apart: 20_000, retryAfter: 10_000, want: "a"},
+		"the disk is full":                {apart: 300, retryAfter: 10_000, isLocal: true, want: "a"},
+	} {
+		var all []Outcome
+		for i := range int64(failures) {
+			work, at := Work{Job: fmt.Sprint(i % 3)}, failedAt+i*c.apart
+			all = append(all, Outcome{Work: work, Agent: "a", At: at, Failed: true, IsLocal: c.isLocal},
+				Outcome{Work: work, Agent: "b", Since: at + c.retryAfter, At: at + c.retryAfter + 5000})
+		}
+		slices.SortFunc(all, func(a, b Outcome) int { return cmp.Compare(a.At, b.At) })
+		tracker := NewTracker()
+		for _, o := range all {
+			tracker.Observe(o)
+		}
+		require.Equal(t, c.want, condemned(tracker, all[len(all)-1].At), name)
+	}
 }

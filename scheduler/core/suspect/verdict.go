@@ -67,8 +67,9 @@ func (t *Tracker) Review(now int64, suspects map[string]bool) (all []Verdict) {
 		if !a.isDue {
 			continue
 		}
+		weights := a.weights()
 		for _, rate := range brokenRates {
-			if v, ok := r.judge(id, rate); ok {
+			if v, ok := r.judge(id, weights, rate); ok {
 				all = append(all, v)
 				break
 			}
@@ -120,11 +121,11 @@ func (r *review) requiredOdds(id string) float64 {
 }
 
 // judge goes back through an agent's outcomes, since it may have broken at any time, until they condemn it.
-func (r *review) judge(id string, brokenRate float64) (v Verdict, isCondemned bool) {
+func (r *review) judge(id string, weights []float64, brokenRate float64) (v Verdict, isCondemned bool) {
 	v = Verdict{Agent: id, odds: 1}
 	required := r.requiredOdds(id)
 	here, oddsByJob, hasFailed := map[Work]Tally{}, map[string]float64{}, map[string]bool{}
-	for _, o := range slices.Backward(r.agents[id].outcomes) {
+	for i, o := range slices.Backward(r.agents[id].outcomes) {
 		elsewhere := r.elsewhere(o.Work, id)
 		worksNowhere := o.Failed && elsewhere.Failed == elsewhere.Total
 		if worksNowhere || r.now-o.At >= window {
@@ -136,7 +137,7 @@ func (r *review) judge(id string, brokenRate float64) (v Verdict, isCondemned bo
 		usualRate := elsewhere.plus(here[o.Work]).failureRate()
 		factor := min((1-brokenRate)/(1-usualRate), 1)
 		if o.Failed {
-			factor = brokenRate / usualRate
+			factor = math.Pow(brokenRate/usualRate, weights[i])
 			hasFailed[o.Job] = true
 		}
 		here[o.Work] = here[o.Work].plus(tallyOf(o.Failed))
