@@ -335,3 +335,16 @@ func TestHolds_OfTheLastReleaseMoveNoTask(t *testing.T) {
 	require.Equal(t, task.Id, c.ready(frontend)[0].Id)
 	require.False(t, c.ready(frontend)[0].Replace)
 }
+
+func TestHolds_DrainEndsOnlyItsAuthorsFreeze(t *testing.T) {
+	for author, want := range map[string]hold.Phase{"ann": hold.Active, "bob": hold.Frozen} {
+		t.Run(author, func(t *testing.T) {
+			c, host := parallelCluster(t, 1), []string{"a0"}
+			c.must(HoldAgents{Hosts: host, Reason: "bad disk"})
+			c.play(Request{ID: 1 << 20, Actor: author, Op: HoldAgents{Hosts: host, Drain: true}})
+			require.True(t, c.holdOn("a0").MovesTasks())
+			c.must(ReleaseAgents{Hosts: host})
+			require.Equal(t, want, c.holdOn("a0").Phase)
+		})
+	}
+}

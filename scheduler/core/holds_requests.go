@@ -106,8 +106,8 @@ func (h *holds) checkRequestLimit(r *record.HoldRequest, host, area string) *Err
 }
 
 // endReplaced ends the holds of which a request by name is the next step. A freeze stops the drains of its machines. A
-// drain of only machines that are out of service ends their freezes, so that one activation suffices. Neither ends a
-// hold that would outlast it, or its own expiry would return the machine to service early.
+// drain of only machines that are out of service ends its author's freezes of them, so that one activation suffices.
+// Neither ends a hold that would outlast it, or its own expiry would return the machine to service early.
 func (h *holds) endReplaced(op HoldAgents, r *record.HoldRequest) {
 	if op.Selection == SelectedByCondition {
 		return
@@ -118,7 +118,10 @@ func (h *holds) endReplaced(op HoldAgents, r *record.HoldRequest) {
 			h.stopDrains(h.byHost[host], r)
 		}
 	case r.Kind == hold.Drain && len(op.Areas) == 0 && h.wereOnlyOutOfService(op.Hosts):
-		isReplaced := func(each hold.Hold) bool { return each.Request.Kind == hold.Freeze && !each.Outlasts(r) }
+		isReplaced := func(each hold.Hold) bool {
+			isOwnFreeze := each.Request.Kind == hold.Freeze && each.Request.By == r.By
+			return isOwnFreeze && !each.Outlasts(r)
+		}
 		for _, host := range op.Hosts {
 			h.endHolds(h.byHost[host], "", isReplaced)
 		}
