@@ -221,8 +221,8 @@ func (w *world) do(command string, out *strings.Builder) {
 	case "volume":
 		words := strings.Fields(rest)
 		a := w.agentNamed(words[1])
-		w.volumes = append(w.volumes, &record.Volume{Instance: uint32(w.number(words[0])), Name: "data", Agent: a.ID,
-			Host: a.Host, Size: 1024_000, Cpus: 1010, Orphaned: strings.Join(words[2:], "")})
+		w.volumes = append(w.volumes, &record.Volume{Job: w.job.Key, Instance: uint32(w.number(words[0])), Name: "data",
+			Agent: a.ID, Host: a.Host, Size: 1024_000, Cpus: 1010, Orphaned: strings.Join(words[2:], "")})
 	case "opened":
 		instance, deploy, _ := strings.Cut(rest, " ")
 		w.opened = append(w.opened, &record.Instance{Number: uint32(w.number(instance)), Volumes: uint32(w.number(deploy))})

@@ -157,6 +157,9 @@ func (p *planner) checkCluster() {
 	if err != nil || len(p.observed.Agents) == 0 {
 		return // reported in Fit
 	}
+	for _, v := range p.attachedVolumes() { // their instances may stay on agents that are dedicated to others
+		f.CountReservation(v)
+	}
 	unmet := f.Unmet()
 	for _, text := range unmet {
 		p.warnf("none of the %d known agents satisfies %q", len(p.observed.Agents), text)
