@@ -117,8 +117,10 @@ var rules = []rule{
 }
 
 // rulesReject checks the filters that do not depend on offers.
-func (cl *Class) rulesReject(a *agent) filter {
-	a = a.in(cl.role)
+func (cl *Class) rulesReject(a *agent) filter { return cl.rulesRejectInRole(a.in(cl.role)) }
+
+// rulesRejectInRole is rulesReject for an agent that is in the role of the class.
+func (cl *Class) rulesRejectInRole(a *agent) filter {
 	if cl.isBarredFrom(a) {
 		return barredBy[a.barred]
 	}
@@ -234,13 +236,17 @@ func (cl *Class) rejects(a *agent) filter {
 	if a.role != cl.role {
 		return byOffer
 	}
-	if f := cl.rulesReject(a); f != fits {
+	if f := cl.rulesRejectInRole(a); f != fits {
 		return f
 	}
-	if cl.missesPortInOffers(a) {
-		return byFixedPort
+	ports := 0
+	if cl.ports > 0 {
+		if cl.missesPortInOffers(a) {
+			return byFixedPort
+		}
+		ports = cl.portsOn(a)
 	}
-	f, _ := cl.shortfall(cl.usable(a, a.free), cl.portsOn(a))
+	f, _ := cl.shortfall(cl.usable(a, a.free), ports)
 	if f == fits && a.starts.full() {
 		return byStarts
 	}
