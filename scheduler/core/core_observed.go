@@ -38,6 +38,8 @@ type Observed struct {
 	Partial bool
 	// Pinned has the reasons why single pinned tasks are pending, by task. It may lack some.
 	Pinned map[string]string
+	// Stranded has why the tasks of a service could not restart, since a role or a dedication has changed, by job.
+	Stranded map[string]api.Diagnosis
 	// Launchable has how many more runs may be launched, for each job with max_running and pending tasks.
 	Launchable map[string]int
 	Flow       FlowStatus
@@ -93,6 +95,7 @@ func (c *Core) Observe() *Observed {
 	if c.mesos.subscribed && !c.inRestoreGrace() {
 		o.Pinned = c.placer.PinnedReasons()
 	}
+	o.Stranded = c.strandedServices()
 	o.Flow = c.flowStatus()
 	o.RoleRefusal = RoleRefusal{Roles: c.placer.RefusedRoles, Reason: c.master.roles.refusal}
 	if c.offers.deploying > 0 && (c.offers.throttledAt != 0 || len(c.mesos.stalls) > 0) {
@@ -111,6 +114,21 @@ func (c *Core) Observe() *Observed {
 	c.workflows.explainPausedRetries(o.Pending)
 	c.offers.explainHeldReplacements(o.Pending)
 	return o
+}
+
+// strandedServices returns Observed.Stranded. It leaves out older versions, which a deploy is replacing.
+func (c *Core) strandedServices() map[string]api.Diagnosis {
+	byJob := map[string]api.Diagnosis{}
+	for cl, diagnosis := range c.placer.Stranded() {
+		j := c.jobByKey[cl.Job]
+		if j == nil || j.rec.Removing {
+			continue
+		}
+		if d := j.deploy(cl.Deploy); d != nil && d.class.generation == j.target().class.generation {
+			byJob[cl.Job] = diagnosis
+		}
+	}
+	return byJob
 }
 
 // addPendingReasons adds one reason for each deploy with queued tasks. If they differ in size, it prefers the reason of

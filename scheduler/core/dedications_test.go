@@ -91,7 +91,7 @@ func TestDedications_EarlierTasksStayUntilARebalance(t *testing.T) {
 	require.Len(t, c.core.Observe().Agents[0].Intruders, 2)
 	result := c.reply(Rebalance{Jobs: []string{web}}).Result
 	require.False(t, result.Changed)
-	require.Contains(t, result.Moves[0].Reason, "no other has room")
+	require.Contains(t, result.Moves[0].Reason, "no other can take it")
 
 	c.join("open", 4, 0)
 	require.Len(t, c.reply(Rebalance{Jobs: []string{web}, Plan: true}).Result.Moves, 2)
@@ -102,6 +102,19 @@ func TestDedications_EarlierTasksStayUntilARebalance(t *testing.T) {
 	c.run(60)
 	require.Equal(t, "open open", c.hosts(web))
 	require.Empty(t, c.core.Observe().Agents[0].Intruders)
+}
+
+func TestDedications_StrandAServiceThatHasNoOtherAgent(t *testing.T) {
+	const web = "shop/prod/web"
+	c := newSharedCluster(t)
+	c.join("ml", 4, 0)
+	c.serve(web, 1, 1, "")
+	require.Empty(t, c.core.Observe().Stranded)
+	c.submit(forAnalytics("ml"))
+	require.Equal(t, "The job needs an agent that is open to it, but ml is dedicated to other jobs.",
+		c.core.Observe().Stranded[web].Cause)
+	c.join("open", 4, 0)
+	require.Empty(t, c.core.Observe().Stranded)
 }
 
 func TestDedications_SpreadServiceUsesAnAgentThatIsOpenedAgain(t *testing.T) {

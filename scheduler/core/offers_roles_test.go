@@ -96,6 +96,7 @@ func TestRoles_RemovedOneStaysSubscribedWhileUsed(t *testing.T) {
 	c.run(90)
 	require.Equal(t, []string{public}, c.subscribed)
 	require.Equal(t, "public", c.hosts(proxy))
+	require.Contains(t, c.core.Observe().Stranded[proxy].Cause, "add edge/prod/proxy=slave_public to mesos.roles")
 
 	c.submit(RemoveJob{Job: proxy})
 	c.run(60)

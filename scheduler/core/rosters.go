@@ -271,10 +271,9 @@ func (s *state) matchingCost(spec *api.Spec) int {
 
 // invalidate touches all per-agent services if agents have changed.
 func (rs *rosters) invalidate() {
-	if !rs.placer.EligibilityChanged {
+	if !rs.placer.TakeEligibilityChange() {
 		return
 	}
-	rs.placer.EligibilityChanged = false
 	rs.jobs = slices.DeleteFunc(rs.jobs, func(j *job) bool { return j.gone })
 	for _, j := range rs.jobs {
 		j.roster.stale = true

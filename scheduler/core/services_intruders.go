@@ -25,7 +25,7 @@ func (sv *services) moveIntruders(j *job, intruders []*task, isPlan bool) (moves
 	case j.inProgress() != nil || j.rec.Paused || j.rec.Removing:
 		obstacle = "stays on a dedicated agent, since a deploy is in progress: rebalance again after it"
 	case !sv.placer.HasRoomFor(j.target().class.placing):
-		obstacle = "stays on a dedicated agent, since no other has room for it: rebalance again once one has"
+		obstacle = "stays on a dedicated agent, since no other can take it now: rebalance again once one can"
 	}
 	for _, t := range intruders {
 		move := api.Move{Job: j.rec.Key, Instance: int(t.rec.Instance), Host: t.rec.Host, Reason: reason}

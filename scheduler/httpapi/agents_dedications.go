@@ -45,7 +45,7 @@ func (s agentHandlers) dedicateAgents(
 	}
 	v := s.Scheduler.View()
 	warnings := core.JoinWarnings(selected.absenceWarnings(selected.selectors), unmatchedPatternWarnings(v, jobs),
-		selected.overlapWarnings(v), selected.intruderWarnings(v))
+		selected.overlapWarnings(v), selected.intruderWarnings(v), selected.strandedWarnings(v))
 	return reply(api.AgentsChanged{Hosts: selected.hosts(), Changed: result.Changed, Warnings: warnings}), nil
 }
 
@@ -71,9 +71,9 @@ func (s agentHandlers) undedicateAgents(
 	if err != nil {
 		return nil, err
 	}
-	open, warnings := selected.withoutDedicated(s.Scheduler.View())
-	warnings = core.JoinWarnings(selected.absenceWarnings(unstored), warnings)
-	warnings = core.JoinWarnings(warnings, selected.strandedWarnings(open))
+	v := s.Scheduler.View()
+	open, warnings := selected.withoutDedicated(v)
+	warnings = core.JoinWarnings(selected.absenceWarnings(unstored), warnings, selected.strandedWarnings(v))
 	return reply(api.AgentsChanged{Hosts: open, Changed: result.Changed, Warnings: warnings}), nil
 }
 
@@ -320,31 +320,18 @@ func (d *dedicationSelection) withoutDedicated(v *engine.View) (open, warnings [
 	return open, groups.warnings()
 }
 
-// strandedWarnings names the jobs on hosts that are open now, which run only on dedicated agents.
-func (d *dedicationSelection) strandedWarnings(open []string) []string {
-	deploys := map[*record.Deploy]string{} // with their jobs
-	for _, host := range open {
-		for _, a := range d.bySelector[host] {
-			d.view.AgentTasks(a.ID, "", func(t *record.Task) bool {
-				if !t.State.Terminal() {
-					deploys[d.view.Deploy(t.Job, t.Deploy)] = t.Job
-				}
-				return true
-			})
-		}
-	}
-	jobs := map[string]bool{}
-	for deploy, job := range deploys {
-		if spec, err := api.ParseSpec(deploy.GetSpec()); err == nil && spec.Dedicated {
-			jobs[job] = true
-		}
-	}
+// strandedWarnings names the services that the request has left without an agent for a new task.
+func (d *dedicationSelection) strandedWarnings(v *engine.View) []string {
+	jobs := slices.DeleteFunc(slices.Sorted(maps.Keys(v.Observed.Stranded)), func(job string) bool {
+		_, wasStranded := d.view.Observed.Stranded[job]
+		return wasStranded
+	})
 	if len(jobs) == 0 {
 		return nil
 	}
 	const maxNamed = 5
-	return []string{english.List(slices.Sorted(maps.Keys(jobs)), maxNamed) + " can start no more tasks there: " +
-		"remove `dedicated: true`, or dedicate other agents"}
+	return []string{fmt.Sprintf("no agent is left on which %s could restart: see `perigee status %s`",
+		english.List(jobs, maxNamed), jobs[0])}
 }
 
 func (s agentHandlers) listDedications(

@@ -116,8 +116,14 @@ func TestUndedicate_NamesTheJobsThatLoseTheirAgents(t *testing.T) {
 		w.dedicate("rack=r1", "web/*/*")
 		w.put("web/prod/hello", strings.Replace(service, "{", `{"dedicated":true,`, 1))
 		w.awaitRunning("web/prod/hello", 2)
-		require.Equal(t, []string{"web/prod/hello can start no more tasks there: remove `dedicated: true`, " +
-			"or dedicate other agents"}, w.undedicate("rack=r1").Warnings)
+		require.Equal(t, []string{"no agent is left on which web/prod/hello could restart: " +
+			"see `perigee status web/prod/hello`"}, w.undedicate("rack=r1").Warnings)
+		problems := read[api.Job](w, "/v1/jobs/web/prod/hello").Attention
+		require.Len(t, problems, 1)
+		require.Equal(t, api.AttentionStranded, problems[0].Reason)
+
+		w.dedicate("host-1", "web/*/*")
+		require.Empty(t, read[api.Job](w, "/v1/jobs/web/prod/hello").Attention)
 	})
 }
 

@@ -63,47 +63,52 @@ func attributesOf(rec *record.Agent) (all Attributes) {
 
 // agent is an agent that the master listed, that made an offer, or that runs tasks.
 type agent struct {
-	id, host, url string
-	attributes    Attributes
-	set           int    // number of its set of attributes, see Placer.sets
-	version       uint32 // identifies the agent with its host and set; 0 until it has them
-	placer        *Placer
-	described     bool // host, attributes and set have been set
-	total         Amounts
-	totalPorts    []PortRange
-	otherRole     string
-	active        bool // as reported by the master; true while unknown
-	reactivated   bool // an offer has made it active since the master's last list
-	listed        bool // in the master's last list
-	registered    bool // listed or offered, and not removed since
-	listedBarred  Barred
-	mesosBarred   Barred // barred, apart from a user's hold
-	maintenance   Window
-	images        Images
-	lastResort    bool   // see Placer.SetLastResort
-	isSuspect     bool   // see Placer.SetSuspect
-	failingUntil  int64  // see Placer.NoteOutcome
-	held          string // reason for a user's hold, "" if there is none
-	barred        Barred // see updateBarred
-
+	// A search reads these of each agent that it visits. They are adjacent since its time goes into cache misses.
+	offers      []Offer
+	free        Amounts
+	role        string // see agents_roles.go
+	barred      Barred // see updateBarred
+	lastResort  bool   // see Placer.SetLastResort
+	isSuspect   bool   // see Placer.SetSuspect
+	images      Images
 	dedications dedication.Set
-	role        string       // see agents_roles.go
-	shares      []*roleShare // nil without further roles; otherwise the own role comes first
-	usedByRole  map[string]Amounts
-	apart       Amounts // see countApart
-	parked      []Offer // of other roles
-	takesTurns  bool    // it is in Placer.turning
+	otherRole   string
+	claim       *claim // nil if there is none
+	placer      *Placer
+	set         int // number of its set of attributes, see Placer.sets
+	nports      int
+	starts      startLimiter
+	host        string
+
+	id, url      string
+	attributes   Attributes
+	version      uint32 // identifies the agent with its host and set; 0 until it has them
+	described    bool   // host, attributes and set have been set
+	total        Amounts
+	totalPorts   []PortRange
+	active       bool // as reported by the master; true while unknown
+	reactivated  bool // an offer has made it active since the master's last list
+	listed       bool // in the master's last list
+	registered   bool // listed or offered, and not removed since
+	listedBarred Barred
+	mesosBarred  Barred // barred, apart from a user's hold
+	maintenance  Window
+	failingUntil int64  // see Placer.NoteOutcome
+	held         string // reason for a user's hold, "" if there is none
+
+	shares     []*roleShare // nil without further roles; otherwise the own role comes first
+	usedByRole map[string]Amounts
+	apart      Amounts // see countApart
+	parked     []Offer // of other roles
+	takesTurns bool    // it is in Placer.turning
 
 	neighbors  Neighbors
 	sharedUse  Amounts // the part of neighbors.Used that is in the scheduler's roles
 	volumeDisk Amounts // the part of used that is volumes
 	changedAt  int64   // when a task was last launched or has ended there, Unix ms
 
-	offers       []Offer
 	since        int64 // when the oldest offer came, Unix ms
-	free         Amounts
 	ports        []PortRange
-	nports       int
 	reserved     int // how many ports are reserved for the role; they come first in ports
 	offeredIndex int // in Placer.offered, -1 if not there
 	allIndex     int // index in Placer.all
@@ -115,12 +120,11 @@ type agent struct {
 
 	lastFree   Amounts    // free when its offers were used or returned
 	residents  []resident // live and launched tasks
-	claim      *claim     // nil if there is none
 	tasks      int        // live and launched
 	used       Amounts
 	usedPorts  int
+	choosy     int // residents with Class.isChoosy
 	allocation allocation
-	starts     startLimiter
 	batch      int    // 1 + index among the agents used in this pass, 0 if unused
 	nextPort   uint32 // where the search for ports starts
 

@@ -36,7 +36,7 @@ var obstacles = [numFilters]obstacle{
 	byRole: {"lack resources in the job's Mesos role",
 		"Check the job's `mesos_role`, or ask an operator to add agents for that role."},
 	byDedication: {"are not open to this job by their dedications",
-		"Check the job's `dedicated`, or ask an operator to dedicate agents to it."},
+		"Check the job's `dedicated`, or ask an operator to admit it with `perigee agent dedicate`."},
 	byLimit:     {"have reached the job's placement limit", "Raise the limit, run fewer instances, or add agents."},
 	byFixedPort: {"cannot provide a fixed port of the job", "Choose another port, or free that one."},
 	byShare:     {"would break the job's minimum shares", "Lower the shares, or add agents that count for them."},

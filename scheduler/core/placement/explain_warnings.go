@@ -33,6 +33,9 @@ func (p *Placer) Warnings(cl *Class) []string {
 // whyNoneSuits describes what keeps a class off all agents, whatever their size. It names the rule that rejects the
 // agents which have passed the most others.
 func (p *Placer) whyNoneSuits(cl *Class) string {
+	if obstacle := cl.roleObstacle(p); cl.role != "" && obstacle != "" {
+		return "its role " + cl.role + " " + obstacle
+	}
 	var last filter
 	var example *agent
 	for _, a := range p.all {

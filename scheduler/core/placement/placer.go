@@ -85,6 +85,7 @@ type Placer struct {
 	turning      []*agent
 	useless      []string                      // see TakeUseless
 	dedications  map[string]*record.Dedication // by selector
+	strandings   map[*Class]*api.Diagnosis     // see Stranded; nil values for the classes that are not
 	listingSince int64                         // see BeginListing
 	// fresh are the agents with new offers since the last pass.
 	fresh []*agent
@@ -454,6 +455,9 @@ func (p *Placer) count(t Task, a *agent, n int) {
 		a.volumeDisk.Disk += int64(n) * cl.volumes.root
 	} else {
 		p.countForRules(t.Record(), cl, n)
+	}
+	if cl.isChoosy {
+		a.choosy += n
 	}
 	a.changedAt = p.now
 	a.countInRole(cl, need)

@@ -38,6 +38,7 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		all = append(all, f.teardownProblems...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
+		all = append(all, strandedProblems(v, r)...)
 		all = append(all, s.marathonProblems(r.Key)...)
 		s.blameLostNeighbor(v, r, all)
 	} else {
@@ -107,6 +108,15 @@ func (s *Finder) marathonProblems(job string) []api.Attention {
 			Consequence: "Routers that read that API may send it no traffic.",
 			NextStep:    "Correct the job's labels or ports, or the scheduler setting `marathon.apps`.",
 		}}}
+}
+
+func strandedProblems(v *engine.View, r *record.Job) []api.Attention {
+	d, isStranded := v.Observed.Stranded[r.Key]
+	if !isStranded || r.Paused {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionStranded, Message: Message("its tasks could not restart", d.Cause),
+		Diagnosis: d}}
 }
 
 func autoscaleProblems(r *record.Job) []api.Attention {
