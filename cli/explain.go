@@ -122,7 +122,7 @@ func jobProblems(j *api.Job) []string {
 	for _, a := range j.Attention {
 		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing ||
 			a.Reason == api.AttentionDependencyFailing || a.Reason == api.AttentionSourceGone ||
-			a.Reason == api.AttentionExecutorUnsupported {
+			a.Reason == api.AttentionExecutorUnsupported || a.Reason == api.AttentionStranded {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionChangeWaiting && a.Message != j.StopWait {
 			all = append(all, "Its "+a.Message+".")

@@ -53,7 +53,8 @@ func (p *Placer) diagnoseStranding(cl *Class) *api.Diagnosis {
 		return nil
 	}
 	d := &api.Diagnosis{Consequence: "Its tasks keep running, but none could be replaced."}
-	switch d.Cause, d.NextStep = p.findRoleObstacle(cl); {
+	d.Cause, d.NextStep = p.findRoleObstacle(cl)
+	switch {
 	case d.Cause != "":
 	case cl.wantsDedicated:
 		d.Cause = "The job has `dedicated: true`, but no agent that suits it is dedicated to it."

@@ -115,7 +115,8 @@ func strandedProblems(v *engine.View, r *record.Job) []api.Attention {
 	if !isStranded || r.Paused {
 		return nil
 	}
-	return []api.Attention{{Reason: api.AttentionStranded, Message: Message("its tasks could not restart", d.Cause),
+	cause := strings.TrimSuffix(d.Cause, ".")
+	return []api.Attention{{Reason: api.AttentionStranded, Message: Message("tasks could not restart", cause),
 		Diagnosis: d}}
 }
 
