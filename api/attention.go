@@ -67,6 +67,8 @@ const (
 	AttentionVolumeUnavailable AttentionReason = "volume_unavailable"
 	// an instance with persistent volumes breaks a placement rule, or makes the spread uneven
 	AttentionMisplaced AttentionReason = "misplaced"
+	// a file names a service or port that does not exist, or a task cannot update or reload its file with endpoints
+	AttentionEndpointsFailing AttentionReason = "endpoints_failing"
 	// a service runs, but a changed role or dedication leaves it no agent for a new task
 	AttentionStranded AttentionReason = "stranded"
 	// Marathon's API does not list a service as its labels ask, so routers that read it may send it no traffic

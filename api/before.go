@@ -61,6 +61,7 @@ func (s *Spec) BeforeJob() *Spec {
 	job.clearInstanceSettings()
 	job.Job, job.Kind, job.Owners = PartKey(s.Job, BeforeTask), KindBatch, s.Owners
 	job.MaxRunning, job.Isolation = 1, IsolationFresh
+	job.Files = withoutReloads(s.Files)
 	job.Command, job.Args = b.Command, b.Args
 	if b.Command != "" || b.Entrypoint != nil {
 		job.Entrypoint = b.Entrypoint

@@ -30,6 +30,10 @@ type ConfigFile struct {
 	Owner string `json:"owner,omitempty" mask:"none"`
 	// Whether to fill in placeholders, such as `$(PORT_HTTP)`, for each task.
 	Template bool `json:"template,omitempty"`
+	// Makes the content the endpoints of a service. The file is replaced whenever they change, which restarts no task.
+	Endpoints *FileEndpoints `json:"endpoints,omitempty" otherwise:"service,upstream"`
+	// How the main process learns that its `endpoints` have changed. By default it is not told.
+	OnChange *Reload `json:"on_change,omitempty" otherwise:"reload,change_mode,change_signal"`
 }
 
 const (
@@ -80,6 +84,10 @@ func (p *problems) checkFiles(s Spec) {
 		}
 		p.checkOwner(at+".owner", f.Owner, s.Image)
 		p.checkFileContent(at, f)
+		p.checkFileEndpoints(at, name, f)
+	}
+	if n := len(s.EndpointFiles()); n > maxEndpointFiles {
+		p.add("files", nil, "has %d files with endpoints: at most %d are allowed", n, maxEndpointFiles)
 	}
 }
 

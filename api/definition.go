@@ -198,6 +198,8 @@ type Report struct {
 	Expires string `json:"expires,omitempty"`
 	// SecretsProblem is why an expiring variable cannot be read again. Expires waits for that.
 	SecretsProblem string `json:"secrets_problem,omitempty"`
+	// FilesProblem is why a file with endpoints is outdated, or why the main process has not been told of its change.
+	FilesProblem string `json:"files_problem,omitempty"`
 	// LostVolume is set at the end of a task that did not start because a persistent volume's disk was wiped or
 	// replaced. It is the volume's ID.
 	LostVolume string `json:"lost_volume,omitempty"`
@@ -242,7 +244,8 @@ type ReportedOutcome struct {
 	Reason    string `json:"reason,omitempty"` // Mesos's REASON_… without the prefix
 }
 
-// CredentialWaitPrefix begins the message of a starting task that cannot get its secrets or identity tokens yet.
+// CredentialWaitPrefix begins the message of a starting task that cannot get its secrets, identity tokens or
+// endpoints yet.
 const CredentialWaitPrefix = "waits for its "
 
 // Coalesced has the states whose updates an executor has held, as milliseconds before the update that reports them. So

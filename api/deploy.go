@@ -58,6 +58,10 @@ type Deploy struct {
 	// The spec that is deployed; only in responses about a single deploy.
 	Spec    *Spec    `json:"spec,omitempty"`
 	Rollout *Rollout `json:"rollout,omitempty"` // progress in detail; absent when the deploy has ended
+	// Variables that its job file was given; only in responses about a single deploy, and absent if it has stored none.
+	Variables *DeployVariables `json:"variables,omitempty"`
+	// ID that it shares with the other deploys of one `perigee deploy --independent`.
+	Fleet string `json:"fleet,omitempty"`
 	// Edition of the defaults for the fields that its spec leaves out; absent for the first edition.
 	Defaults DefaultsEdition `json:"defaults,omitempty"`
 	// The run of `update.before`; absent if the deploy has none.
@@ -163,7 +167,12 @@ type InstanceProgress struct {
 type DeployRequest struct {
 	Spec *Spec `json:"spec"` // the spec to deploy; its `job` may be left out
 	DeployNotes
-	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress instead of being rejected
+	// Values that the spec's job file was given, to store with the deploy; up to 24KiB. If the job already has the spec,
+	// they replace those of its deploy.
+	Variables Variables `json:"variables,omitzero"`
+	// An ID that independent deploys share, by which they can be rolled back together.
+	Fleet   string `json:"fleet,omitempty"`
+	Replace bool   `json:"replace,omitempty"` // supersede a deploy in progress instead of being rejected
 	// Resume a paused job with this deploy; if the deploy fails, the job is paused again.
 	Resume bool `json:"resume,omitempty"`
 	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
@@ -269,7 +278,11 @@ type DeployGroupEntry struct {
 type DeployGroupRequest struct {
 	Specs []Spec `json:"specs"` // specs to deploy, in order
 	DeployNotes
-	Replace bool `json:"replace,omitempty"` // supersede deploys in progress instead of being rejected
+	// By job, the values that its job file was given, to store with its deploy; up to 24KiB in all.
+	Variables map[string]Variables `json:"variables,omitempty"`
+	// An ID that independent deploys share, by which they can be rolled back together.
+	Fleet   string `json:"fleet,omitempty"`
+	Replace bool   `json:"replace,omitempty"` // supersede deploys in progress instead of being rejected
 	// Stop working tasks without checking that their replacements can get their images, artifacts and secrets.
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.

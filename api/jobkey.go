@@ -44,6 +44,9 @@ func isJobPart(s string) bool {
 	return s != "" && len(s) <= MaxJobSegment && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, invalid)
 }
 
+// IsJobPattern reports whether a job key, or a part of one, has wildcards.
+func IsJobPattern(name string) bool { return strings.ContainsAny(name, `*?[\`) }
+
 // CheckJobPattern returns an error if a job pattern does not have three segments, since it would match nothing.
 func CheckJobPattern(pattern string) error {
 	parts := strings.FieldsFunc(pattern, func(r rune) bool { return r == '/' })

@@ -79,6 +79,8 @@ type Job struct {
 	SecretWait string `json:"secret_wait,omitempty"`
 	// Newest runs of a job that is not a service; only in a list that was requested with `recent_runs`.
 	RecentRuns *RecentRuns `json:"recent_runs,omitempty"`
+	// Variables of its deploys; only in a list that was requested with `variables`.
+	Variables *JobVariables `json:"variables,omitempty"`
 	// Operations that the caller may perform on the job now; only when a single job is read.
 	Actions Actions `json:"actions,omitempty"`
 }

@@ -183,9 +183,9 @@ type Spec struct {
 	// What a rerun or a mark does with results that it needs, if a task with `when: ended` has run after them: `keep`
 	// them, or `repeat` their tasks. By default it is rejected until the request chooses.
 	AfterCleanup AfterCleanup `json:"after_cleanup,omitempty" restart:"yes"`
-	// Jobs of other teams whose workflows may wait for this one, such as `growth/prod/*`. A workflow of the same team
-	// needs no entry if its deployer may view this job.
-	Dependents []string  `json:"dependents,omitempty" mask:"none" restart:"yes"`
+	// Jobs of other teams that may wait for this one, or list its endpoints in a file, such as `growth/prod/*`. A job
+	// of the same team needs no entry if its deployer may view this job.
+	Dependents []string  `json:"dependents,omitempty" mask:"none" restart:"no"`
 	Schedule   *Schedule `json:"schedule,omitempty" restart:"yes"` // when a cron job or workflow runs
 	// Parameters of a run, by name. The task gets `dry-run` as `$PARAM_DRY_RUN`.
 	Parameters map[string]Parameter `json:"parameters,omitempty" restart:"yes"`

@@ -3,7 +3,6 @@ package api
 import (
 	"fmt"
 	"maps"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -92,8 +91,6 @@ func (p *problems) checkUpstreamJob(s Spec, at string, a Hook) {
 }
 
 func (p *problems) checkDependents(s Spec) {
-	p.forbid(s.Dependents != nil && s.Kind == KindService, "dependents",
-		"services have no runs for which workflows could wait")
 	for i, pattern := range s.Dependents[:p.checkCount("dependents", len(s.Dependents), 100)] {
 		if err := CheckJobPattern(pattern); err != nil {
 			p.add(strict.Index("dependents", i), pattern, "%v", err)
@@ -101,16 +98,14 @@ func (p *problems) checkDependents(s Spec) {
 	}
 }
 
-// MayDepend reports whether a workflow may wait for the job.
-func (s *Spec) MayDepend(workflow string) bool {
-	jobTeam := JobKey(s.Job).Team()
-	if team := JobKey(workflow).Team(); team == jobTeam {
-		return true
-	}
-	return slices.ContainsFunc(s.Dependents, func(pattern string) bool {
-		matches, _ := path.Match(pattern, workflow)
-		return matches
-	})
+// MayDepend reports whether another job may wait for this one, or list its endpoints.
+func (s *Spec) MayDepend(job string) bool {
+	return JobKey(job).Team() == JobKey(s.Job).Team() || s.NamesDependent(job)
+}
+
+// NamesDependent reports whether the field dependents has a job.
+func (s *Spec) NamesDependent(job string) bool {
+	return slices.ContainsFunc(s.Dependents, func(pattern string) bool { return MatchesJob(pattern, job) })
 }
 
 // checkTask checks one workflow task and its task job.

@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/cli/endpoints"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // endpointFlags are the flags of `endpoints`.
@@ -39,7 +40,7 @@ a pattern such as 'web/prod/*', and --label chooses services by label. --watch a
 every change, and includes services that are deployed later.
 
 --template formats the list for a router or for monitoring:
-` + strings.Join(endpoints.BuiltIn(), ", ") + `, or a file with
+` + strings.Join(api.EndpointTemplates(), ", ") + `, or a file with
 a Go template. --file writes the result to a file, atomically and only if it differs.
 With {team}, {stage}, {name} and {port} in its name, there is one for each port of each
 service. --exec runs a command after a file has changed.
@@ -60,7 +61,7 @@ is reachable, files stay unchanged.`,
 			case f.command != "" && f.file == "":
 				return exit.Usagef("--exec runs after a file has changed: name the file with --file")
 			case f.file != "" && f.template == "":
-				return exit.Usagef("--file needs --template: %s, or a file", strings.Join(endpoints.BuiltIn(), ", "))
+				return exit.Usagef("--file needs --template: %s, or a file", strings.Join(api.EndpointTemplates(), ", "))
 			}
 			if err := endpoints.CheckFile(f.file); err != nil {
 				return exit.Usagef("--file: %v", err)
@@ -73,12 +74,12 @@ is reachable, files stay unchanged.`,
 		"only services with this label, as name or name=value; may be repeated")
 	c.Flags().StringVar(&f.port, "port", "", "only the port with this name")
 	c.Flags().StringVarP(&f.template, "template", "t", "",
-		"format of the list: "+strings.Join(endpoints.BuiltIn(), ", ")+", or a file with a Go template")
+		"format of the list: "+strings.Join(api.EndpointTemplates(), ", ")+", or a file with a Go template")
 	c.Flags().StringVar(&f.file, "file", "", "file to write the formatted list to")
 	c.Flags().StringVar(&f.command, "exec", "", "command to run after the file has changed")
 	must(c.RegisterFlagCompletionFunc("template",
 		func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-			return endpoints.BuiltIn(), cobra.ShellCompDirectiveDefault
+			return api.EndpointTemplates(), cobra.ShellCompDirectiveDefault
 		}))
 	return c
 }
@@ -88,7 +89,7 @@ func checkSelection(selection discovery.Selection) error {
 		return exit.Usagef("name jobs, patterns such as 'web/prod/*', or a --label")
 	}
 	for _, job := range selection.Jobs {
-		if discovery.IsPattern(job) {
+		if api.IsJobPattern(job) {
 			continue
 		}
 		if err := checkJob(job); err != nil {
@@ -117,9 +118,9 @@ func showEndpoints(ctx context.Context, a *app, selection discovery.Selection, f
 	if err != nil {
 		return err
 	}
-	var t *endpoints.Template
+	var t *render.Template
 	if f.template != "" {
-		if t, err = endpoints.ReadTemplate(f.template, f.port); err != nil {
+		if t, err = render.ReadTemplate(f.template, f.port); err != nil {
 			return &exit.Error{Code: exit.Invalid, Err: err}
 		}
 	}
@@ -173,7 +174,7 @@ func describeStreamError(err error) string {
 
 // checkServices checks that the named jobs exist and are services, so that a mistyped name is reported immediately.
 func checkServices(ctx context.Context, c *client.Client, jobs []string) error {
-	named := slices.DeleteFunc(slices.Clone(jobs), discovery.IsPattern)
+	named := slices.DeleteFunc(slices.Clone(jobs), api.IsJobPattern)
 	if len(named) == 0 {
 		_, err := c.Jobs(ctx, client.JobFilter{Limit: 1}) // checks that a scheduler is reachable
 		return err
@@ -203,9 +204,9 @@ func stderrLogger(o *output) func(string) {
 // watchEndpoints follows services until ctx ends, and updates files or prints changes.
 func watchEndpoints(ctx context.Context, o *output, follower *endpoints.Follower, w *endpoints.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
-	updates := make(chan []endpoints.Service)
+	updates := make(chan []render.Service)
 	if w.File != "" { // files need only the newest state, however slowly they are written
-		updates = make(chan []endpoints.Service, 1)
+		updates = make(chan []render.Service, 1)
 	}
 	var followErr error
 	var wg sync.WaitGroup
@@ -221,7 +222,7 @@ func watchEndpoints(ctx context.Context, o *output, follower *endpoints.Follower
 
 // updateEndpoints updates files, or prints changes, until ctx ends.
 func updateEndpoints(
-	ctx context.Context, o *output, updates <-chan []endpoints.Service, w *endpoints.Writer, port string,
+	ctx context.Context, o *output, updates <-chan []render.Service, w *endpoints.Writer, port string,
 ) error {
 	if w.File != "" {
 		w.Run(ctx, updates)

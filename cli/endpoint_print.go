@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/cli/endpoints"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
-func printEndpoints(o *output, services []endpoints.Service) error {
+func printEndpoints(o *output, services []render.Service) error {
 	all := []api.Endpoints{}
 	t := o.table("JOB", "INSTANCE", "HOST", "PORTS", "DEPLOY", "TASK", "SINCE")
 	empty := true
@@ -36,10 +36,10 @@ func printEndpoints(o *output, services []endpoints.Service) error {
 }
 
 // filterByPort returns a copy of services with only the endpoints that have the named port. "" matches all endpoints.
-func filterByPort(services []endpoints.Service, port string) []endpoints.Service {
+func filterByPort(services []render.Service, port string) []render.Service {
 	services = slices.Clone(services)
 	for i := range services {
-		services[i].Endpoints = endpoints.FilterByPort(services[i].Endpoints, port)
+		services[i].Endpoints = render.FilterByPort(services[i].Endpoints, port)
 	}
 	return services
 }
@@ -47,14 +47,14 @@ func filterByPort(services []endpoints.Service, port string) []endpoints.Service
 // endpointPrinter prints changes of endpoints to standard output.
 type endpointPrinter struct {
 	*output
-	template *endpoints.Template
+	template *render.Template
 	port     string            // the only one to print, "" for all
 	shown    map[string]string // last printed state of each job, or of each endpoint
 	last     string
 	started  bool
 }
 
-func (p *endpointPrinter) print(services []endpoints.Service) error {
+func (p *endpointPrinter) print(services []render.Service) error {
 	if p.template != nil {
 		text, err := renderEndpoints(p.output, p.template, services)
 		if err != nil || string(text) == p.last {
@@ -80,7 +80,7 @@ func (p *endpointPrinter) print(services []endpoints.Service) error {
 }
 
 // printChangedJSON prints each changed job on one line.
-func (p *endpointPrinter) printChangedJSON(services []endpoints.Service) error {
+func (p *endpointPrinter) printChangedJSON(services []render.Service) error {
 	for _, s := range services {
 		serving, err := json.Marshal(s.Endpoints)
 		if err != nil {
@@ -98,7 +98,7 @@ func (p *endpointPrinter) printChangedJSON(services []endpoints.Service) error {
 }
 
 // changes returns a line for each endpoint that was added or removed.
-func (p *endpointPrinter) changes(services []endpoints.Service) []string {
+func (p *endpointPrinter) changes(services []render.Service) []string {
 	current := map[string]string{}
 	var lines []string
 	for _, s := range services {
@@ -120,7 +120,7 @@ func (p *endpointPrinter) changes(services []endpoints.Service) []string {
 }
 
 // renderEndpoints renders services with a template, and reports on stderr anything that had to be omitted.
-func renderEndpoints(o *output, t *endpoints.Template, services []endpoints.Service) ([]byte, error) {
+func renderEndpoints(o *output, t *render.Template, services []render.Service) ([]byte, error) {
 	text, omitted, err := t.Render(services)
 	if omitted != "" {
 		stderrLogger(o)(omitted)

@@ -31,6 +31,7 @@ type builder struct {
 	visited       int
 	expandedBytes int // bytes of expanded text
 	sums          []Checksum
+	stored        []Stored // see Options.Recall
 }
 
 // jobProblem is a problem in a job.
@@ -53,6 +54,11 @@ func (b *builder) fail(at strict.Position, path, format string, args ...any) *jo
 func (b *builder) build(tree *strict.Node) *Job {
 	b.declare(field(tree, "variables"))
 	b.resolveKey(field(tree, "job"), field(tree, "name"))
+	if b.key != "" && len(b.problems) == 0 && b.opts.Only != nil && !b.opts.Only(b.key) {
+		b.unselected++
+		return nil
+	}
+	b.recall()
 	for _, name := range b.names {
 		b.resolveVariable(name)
 	}
@@ -101,6 +107,9 @@ func (b *builder) build(tree *strict.Node) *Job {
 	_, stage, _, _ := api.ParseJobKey(spec.Job)
 	job := &Job{Spec: *spec, File: b.src.name, Line: b.at.Line, Stage: stage, Checksums: b.sums, at: b.at}
 	job.Warnings = b.warnings
+	if b.opts.root == "" { // a repository gives its files no values
+		job.Values = b.values()
+	}
 	job.Confirm = slices.Contains(api.DefaultProductionStages(), stage)
 	if confirm != nil {
 		job.Confirm, job.ConfirmSet = *confirm, true

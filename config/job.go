@@ -29,6 +29,8 @@ type Job struct {
 	Checksums []Checksum
 	// Warnings are likely mistakes in the file, each with its position. Spec has its own.
 	Warnings []string
+	// Values has those of all its variables.
+	Values []Value
 
 	at       strict.Position // where it starts
 	rootFile int             // the same for all jobs of one top-level file
@@ -45,6 +47,11 @@ type Options struct {
 	// SetFiles are paths of YAML or JSON files, each a map of variables to values. Later files override
 	// earlier ones, and Set overrides them all.
 	SetFiles []string
+	// Recall returns the stored variables for a job, those with precedence first. Set and SetFiles override them. It
+	// may be nil. Reading fails with its first error.
+	Recall func(job string) ([]Stored, error)
+	// Only leaves out the jobs for which it returns false, before their variables need values. It may be nil.
+	Only func(job string) bool
 	// Stdin is read for the path "-". Nil means empty input.
 	Stdin io.Reader
 
@@ -84,21 +91,23 @@ const (
 
 // session loads a set of job files.
 type session struct {
-	opts      Options
-	budget    budget
-	patterns  userregexp.Budget  // of variables
-	specs     *api.SpecDecoder   // nil unless all jobs count as one request
-	current   string             // the file that is being read, or in which the budget was exceeded
-	sources   map[string]*source // by absolute path
-	files     map[string]file    // by name
-	inlined   map[string]bool    // the files that `from` names, by absolute path
-	bytes     int
-	visits    int
-	jobs      []Job
-	pools     []Pool
-	poolDocs  int // documents that declare a pool, for any stage
-	ignored   []string
-	overrides overrides
+	opts       Options
+	budget     budget
+	patterns   userregexp.Budget  // of variables
+	specs      *api.SpecDecoder   // nil unless all jobs count as one request
+	current    string             // the file that is being read, or in which the budget was exceeded
+	sources    map[string]*source // by absolute path
+	files      map[string]file    // by name
+	inlined    map[string]bool    // the files that `from` names, by absolute path
+	bytes      int
+	visits     int
+	jobs       []Job
+	pools      []Pool
+	poolDocs   int // documents that declare a pool, for any stage
+	ignored    []string
+	overrides  overrides
+	recallErr  error // of Options.Recall
+	unselected int   // jobs that Options.Only has left out
 	// knownVars has the names of all variables of any job, declared or built in.
 	knownVars map[string]bool
 	// Position of each map that overrides another, to that of the other.
@@ -151,6 +160,9 @@ func (s *session) problem(p strict.Problem) Problem {
 
 // finish runs the checks that span all jobs, and returns the jobs or all problems.
 func (s *session) finish() ([]Job, error) {
+	if s.recallErr != nil {
+		return nil, s.recallErr
+	}
 	if s.budget.exceeded {
 		return nil, s.budget.err(s.current)
 	}
@@ -177,12 +189,12 @@ func (s *session) addRoot(src *source, err *Error) {
 		s.add(err.Problems...)
 		return
 	}
-	first, poolDocs := len(s.jobs), s.poolDocs
+	first, poolDocs, unselected := len(s.jobs), s.poolDocs, s.unselected
 	s.addFile(src, nil, trail{})
 	if s.omitted > 0 || len(s.problems) > 0 {
 		return
 	}
-	if len(s.jobs) == first && s.poolDocs == poolDocs {
+	if len(s.jobs) == first && s.poolDocs == poolDocs && s.unselected == unselected {
 		s.add(Problem{Where: src.name, File: src.name, Message: fmt.Sprintf("has no job in stage %q", s.opts.Stage)})
 	}
 	for i := first; i < len(s.jobs); i++ {

@@ -16,7 +16,8 @@ type Manifest struct {
 }
 
 // Read returns the jobs and pools in files and directories, for the chosen stage. Each variable that is set must be
-// declared by at least one job. An error is an *Error that lists all problems. Read never uses the network.
+// declared by at least one job. An error is that of Recall, or an *Error that lists all problems. Read itself never uses
+// the network.
 func Read(paths []string, o Options) (*Manifest, error) {
 	s := newSession(o)
 	s.readValues()
@@ -29,7 +30,7 @@ func Read(paths []string, o Options) (*Manifest, error) {
 		if err := s.addDirectory(path, nil); err != nil {
 			return nil, readError(path, err)
 		}
-		if len(s.jobs) == first && s.poolDocs == poolDocs && len(s.problems) == 0 {
+		if len(s.jobs) == first && s.poolDocs == poolDocs && len(s.problems)+s.unselected == 0 {
 			s.add(Problem{Where: path, File: path, Message: "is a directory without job files"})
 		}
 		copy(s.jobs[first:], upstreamFirst(s.jobs[first:]))

@@ -24,6 +24,7 @@ type override struct {
 	origin   string // shown to users
 	dir      string // base directory for relative paths
 	location Problem
+	isStored bool // see Stored
 }
 
 func (g *overrides) put(name string, v override) {

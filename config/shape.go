@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/internal/userregexp"
@@ -50,7 +51,7 @@ var (
 
 var (
 	stageName    = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	variableName = lazyregexp.New(`^[a-z][a-z0-9_]{0,62}$`)
+	variableName = lazyregexp.New(api.VariableName)
 )
 
 // shapeChecker checks the fields that only job files have, right after parsing.

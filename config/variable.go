@@ -131,9 +131,10 @@ type variable struct {
 	def   *strict.Node // default, nil if there is none
 	state int          // 0 (unresolved), stateResolving or stateResolved
 	// result is nil if there is no valid value, which has been reported.
-	result *strict.Node
-	origin string // where the result came from, for users; "" if obvious
-	dir    string // base directory for relative paths in the result
+	result  *strict.Node
+	origin  string // where the result came from, for users; "" if obvious
+	dir     string // base directory for relative paths in the result
+	isGiven bool   // the result is not its default
 }
 
 const (
@@ -182,7 +183,13 @@ func (b *builder) resolveVariable(name string) *variable {
 	v.state = stateResolving
 	b.expanding = append(b.expanding, name)
 	defer func() { b.expanding = b.expanding[:len(b.expanding)-1] }()
-	given, isGiven := b.overrides.byName[name]
+	given, isGiven, problem := b.given(v)
+	if problem != "" {
+		b.fail(v.at, path, "%s", problem)
+		v.state = stateResolved
+		return v
+	}
+	v.isGiven = isGiven
 	var value *strict.Node
 	if v.def != nil && (v.Type == "" || !isGiven) {
 		value = b.expand(v.def, &fieldPath{parent: &fieldPath{name: "variables"}, name: name})
@@ -202,6 +209,9 @@ func (b *builder) resolveVariable(name string) *variable {
 	}
 	if isGiven {
 		value, at, v.origin, v.dir = given.node, given.node.At, given.origin, given.dir
+	}
+	if given.isStored && v.Type == listVariable {
+		value = storedList(value)
 	}
 	if value == nil {
 		description := ""

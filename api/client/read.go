@@ -33,6 +33,7 @@ type JobFilter struct {
 	Sort       api.JobOrder // by name if empty
 	Reverse    bool
 	RecentRuns bool // fill in Job.RecentRuns
+	Variables  bool // fill in Job.Variables
 }
 
 // RunFilter selects runs of a job.
@@ -70,6 +71,9 @@ func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], err
 	setParam(q, "sort", string(f.Sort))
 	if f.Reverse {
 		q.Set("reverse", "true")
+	}
+	if f.Variables {
+		q.Set("variables", "true")
 	}
 	if f.RecentRuns {
 		q.Set("recent_runs", "true")

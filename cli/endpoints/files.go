@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 var placeholder = lazyregexp.New(`\{[^{}]*\}`)
@@ -21,15 +22,15 @@ func CheckFile(name string) error {
 }
 
 // files returns the files to write, with the services of each.
-func (w *Writer) files() map[string][]Service {
+func (w *Writer) files() map[string][]render.Service {
 	if !placeholder().MatchString(w.File) {
-		return map[string][]Service{w.File: w.services}
+		return map[string][]render.Service{w.File: w.services}
 	}
-	files := map[string][]Service{}
+	files := map[string][]render.Service{}
 	for _, s := range w.services {
-		variants := []Service{s}
+		variants := []render.Service{s}
 		if strings.Contains(w.File, "{port}") {
-			variants = s.byPort()
+			variants = s.ByPort()
 		}
 		for _, variant := range variants {
 			port := ""
@@ -42,23 +43,4 @@ func (w *Writer) files() map[string][]Service {
 		}
 	}
 	return files
-}
-
-// byPort returns one service for each port.
-func (s *Service) byPort() []Service {
-	variants := make([]Service, len(s.Ports))
-	for i, p := range s.Ports {
-		variants[i] = *s
-		variants[i].Ports = []Port{p}
-		svc := *s.source
-		svc.Ports, svc.Instances = []string{p.Name}, slices.Clone(svc.Instances)
-		for j, instance := range svc.Instances {
-			svc.Instances[j].Ports = nil
-			if number, ok := instance.Ports[p.Name]; ok {
-				svc.Instances[j].Ports = map[string]uint32{p.Name: number}
-			}
-		}
-		variants[i].source = &svc
-	}
-	return variants
 }

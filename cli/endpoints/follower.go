@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // Source provides services and their changes. Stream is one.
@@ -51,7 +52,7 @@ const minReconnectDelay, maxReconnectDelay = 100 * time.Millisecond, 5 * time.Se
 // Run sends all services, sorted by name, whenever one of them has changed. While no scheduler is reachable, it sends
 // nothing. It returns when ctx ends, and with an error if the token is invalid or may not read a service, since retries
 // would not help. If updates has a buffer, each update replaces one that is still waiting there.
-func (f *Follower) Run(ctx context.Context, updates chan []Service) error {
+func (f *Follower) Run(ctx context.Context, updates chan []render.Service) error {
 	backoff := retry.Backoff{Min: minReconnectDelay, Max: maxReconnectDelay}
 	for failures := 1; ; failures++ {
 		received, err := f.follow(ctx, updates)
@@ -72,7 +73,7 @@ func (f *Follower) Run(ctx context.Context, updates chan []Service) error {
 }
 
 // follow forwards the changes of one connection, and reports whether there were any.
-func (f *Follower) follow(ctx context.Context, updates chan []Service) (received bool, err error) {
+func (f *Follower) follow(ctx context.Context, updates chan []render.Service) (received bool, err error) {
 	for change, err := range f.Source.Changes(ctx, f.Selection) {
 		if err == nil {
 			err = f.apply(ctx, change)
@@ -98,7 +99,7 @@ func (f *Follower) follow(ctx context.Context, updates chan []Service) (received
 }
 
 // Once returns the services as they are now, by name.
-func (f *Follower) Once(ctx context.Context) ([]Service, error) {
+func (f *Follower) Once(ctx context.Context) ([]render.Service, error) {
 	for change, err := range f.Source.Changes(ctx, f.Selection) {
 		if err == nil {
 			err = f.apply(ctx, change)
@@ -237,11 +238,11 @@ func (f *Follower) missingReason(ctx context.Context, job string) (string, error
 
 // namedJobs returns the jobs selected by their full names.
 func (f *Follower) namedJobs() []string {
-	return slices.DeleteFunc(slices.Clone(f.Selection.Jobs), discovery.IsPattern)
+	return slices.DeleteFunc(slices.Clone(f.Selection.Jobs), api.IsJobPattern)
 }
 
 // services returns all services, including removed ones.
-func (f *Follower) services() []Service {
+func (f *Follower) services() []render.Service {
 	all := maps.Clone(f.known)
 	for job, r := range f.State.Services {
 		if all[job] == nil {
@@ -254,16 +255,16 @@ func (f *Follower) services() []Service {
 			all[job] = &discovery.Service{Job: job}
 		}
 	}
-	services := make([]Service, 0, len(all))
+	services := make([]render.Service, 0, len(all))
 	for _, job := range slices.Sorted(maps.Keys(all)) {
 		svc, ports := *all[job], f.State.Services[job].Ports
 		svc.Ports = slices.Concat(svc.Ports, slices.Collect(maps.Keys(ports)))
-		s := NewService(&svc, f.Port, f.index)
+		s := render.NewService(&svc, f.Port, f.index)
 		if len(s.Ports) == 0 && f.Port != "" && slices.Contains(named, job) {
-			s.Ports = []Port{s.port(f.Port)} // a router may be configured for it
+			s.Ports = []render.Port{s.Port(f.Port)} // a router may be configured for it
 		}
 		for i := range s.Ports {
-			s.Ports[i].removedAt = ports[s.Ports[i].Name]
+			s.Ports[i].RemovedAt = ports[s.Ports[i].Name]
 		}
 		services = append(services, s)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // source yields the values that a test sends to it; an error ends a connection.
@@ -41,13 +42,13 @@ func (s source) Changes(ctx context.Context, _ discovery.Selection) iter.Seq2[*d
 type followerFixture struct {
 	*testing.T
 	source   source
-	updates  chan []Service
+	updates  chan []render.Service
 	reported []string
 	ended    chan error
 }
 
 func follow(t *testing.T, port string, jobs ...string) *followerFixture {
-	f := &followerFixture{T: t, source: make(source), updates: make(chan []Service), ended: make(chan error, 1)}
+	f := &followerFixture{T: t, source: make(source), updates: make(chan []render.Service), ended: make(chan error, 1)}
 	follower := &Follower{Source: f.source, Selection: discovery.Selection{Jobs: jobs}, Port: port,
 		Report: func(text string) { f.reported = append(f.reported, text) }, DescribeError: error.Error,
 		GetJob: jobNotFound, State: new(State)}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // TestHAProxy_Map checks that a real HAProxy sends requests to the servers in the map, and picks up
@@ -42,7 +43,7 @@ func TestHAProxy_Map(t *testing.T) {
 	keeper := Writer{Template: builtin(t, "haproxy-map"), File: file}
 	show := func(i ...discovery.Instance) {
 		t.Helper()
-		require.NoError(t, keeper.Once([]Service{httpService("web/prod/checkout", i...)}))
+		require.NoError(t, keeper.Once([]render.Service{httpService("web/prod/checkout", i...)}))
 	}
 	show()
 	for _, command := range []string{"reload " + admin, "load-map " + admin + " " + file} {
@@ -91,7 +92,7 @@ func TestHAProxy_Servers(t *testing.T) {
 	lost := startBackend(t, 0)
 	lost.Host = strings.Repeat("x", 64) + ".example" // too long for a DNS query
 	keeper := Writer{Template: builtin(t, "haproxy-servers"), File: filepath.Join(dir, "servers")}
-	require.NoError(t, keeper.Once([]Service{httpService("web/prod/shop", lost, startBackend(t, 1))}))
+	require.NoError(t, keeper.Once([]render.Service{httpService("web/prod/shop", lost, startBackend(t, 1))}))
 	servers, err := os.ReadFile(keeper.File)
 	require.NoError(t, err)
 	const config = `
@@ -152,8 +153,8 @@ func TestHAProxy_ReloadOfOldVersions(t *testing.T) {
 }
 
 // httpService returns a service with a port http.
-func httpService(job string, instances ...discovery.Instance) Service {
-	return NewService(&discovery.Service{Job: job, Ports: []string{"http"}, Instances: instances}, "", 7)
+func httpService(job string, instances ...discovery.Instance) render.Service {
+	return render.NewService(&discovery.Service{Job: job, Ports: []string{"http"}, Instances: instances}, "", 7)
 }
 
 func needHAProxy(t *testing.T) {

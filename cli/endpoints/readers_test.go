@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // unresolvable returns an instance whose host does not resolve, because its name is too long for DNS.
@@ -62,7 +63,7 @@ http {
 	}
 	show := func(i ...discovery.Instance) {
 		t.Helper()
-		require.NoError(t, keeper.Once([]Service{httpService("web/prod/shop", i...)}))
+		require.NoError(t, keeper.Once([]render.Service{httpService("web/prod/shop", i...)}))
 		require.NoError(t, run("-t", "-q").Run(), "nginx refuses what was written")
 	}
 	show()
@@ -101,7 +102,7 @@ func TestEnvoy(t *testing.T) {
 	}
 	shop := testService("web/prod/shop", 0, 1)
 	shop.Instances[1] = unresolvable(shop.Instances[1])
-	require.NoError(t, k.Once([]Service{NewService(shop, "", 7), httpService("web/prod/api")}))
+	require.NoError(t, k.Once([]render.Service{render.NewService(shop, "", 7), httpService("web/prod/api")}))
 	read := func(cluster string) string {
 		text, err := os.ReadFile(filepath.Join(dir, cluster+".json"))
 		require.NoError(t, err)
@@ -127,7 +128,7 @@ func TestTraefik_File(t *testing.T) {
 	t.Parallel()
 	shop := testService("web/prod/shop", 0, 1)
 	shop.Instances[1] = unresolvable(shop.Instances[1])
-	text, omitted, err := builtin(t, "traefik").Render([]Service{NewService(shop, "", 7)})
+	text, omitted, err := builtin(t, "traefik").Render([]render.Service{render.NewService(shop, "", 7)})
 	require.NoError(t, err)
 	require.Contains(t, omitted, "left out the instances on xxx")
 	require.JSONEq(t, `{"http": {"services": {"web_prod_shop_admin": {"loadBalancer": {"servers": []}},
@@ -145,7 +146,7 @@ func TestPrometheus_File(t *testing.T) {
 	// Data of one job that Prometheus cannot represent does not hide the other targets.
 	shop.Labels = map[string]string{"a.b": "dots", "a_b": "and not", "größe": "\n\"", "app.kubernetes.io/name": "x"}
 	shop.Metrics.Path = "/federate?match[]=up&a=1&a=2&=3&with-hyphen=4&%ff=%fe"
-	require.NoError(t, k.Once([]Service{NewService(shop, "", 7)}))
+	require.NoError(t, k.Once([]render.Service{render.NewService(shop, "", 7)}))
 	config := filepath.Join(dir, "prometheus.yml")
 	require.NoError(t,
 		os.WriteFile(config,

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // spreadService returns a service with instances on their own hosts, which all listen on one port.
@@ -43,14 +44,14 @@ func TestSilentNameServer_HardlyDelaysFiles(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var isSilent atomic.Bool
 				tmpl := builtin(t, c.template)
-				tmpl.hosts.lookUp = func(string) (string, error) {
+				tmpl.Resolve = func(string) (string, error) {
 					if isSilent.Load() {
 						time.Sleep(timeout)
 						return "", errors.New("i/o timeout")
 					}
 					return "10.0.0.1", nil
 				}
-				dir, stream, updates := t.TempDir(), make(source, changes), make(chan []Service, 1)
+				dir, stream, updates := t.TempDir(), make(source, changes), make(chan []render.Service, 1)
 				follower := &Follower{Source: stream, State: new(State)}
 				writer := &Writer{Template: tmpl, File: filepath.Join(dir, c.pattern), Report: func(string) {}}
 				ctx, cancel := context.WithCancel(t.Context())

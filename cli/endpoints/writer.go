@@ -18,11 +18,12 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // Writer rewrites a file whenever its content changes, and then runs a command.
 type Writer struct {
-	Template *Template
+	Template *render.Template
 	// File to write. With {team}, {stage}, {name} or {port} in its name, each job or port has its own.
 	File string
 	// Command for /bin/sh, "" for none. Changes during a run are covered by one more run. Failures are
@@ -35,7 +36,7 @@ type Writer struct {
 	// State records whether the command has yet to succeed. By default it exists only in memory.
 	State *State
 
-	services []Service
+	services []render.Service
 	seen     map[string]bool // files that this process has written or checked
 	stale    bool            // the file has to be written
 	due      bool            // the command has to run
@@ -51,7 +52,7 @@ const (
 )
 
 // Run writes the services of each update until ctx ends. It then waits for a running command.
-func (w *Writer) Run(ctx context.Context, updates <-chan []Service) {
+func (w *Writer) Run(ctx context.Context, updates <-chan []render.Service) {
 	w.init()
 	w.due = w.Command != "" && w.State.Due
 	ended := make(chan error, 1)
@@ -135,9 +136,9 @@ func (w *Writer) write() error {
 func (w *Writer) writeAll() (messages []string, omitted string, err error) {
 	var errs []error
 	files := w.files()
-	lookup := w.Template.hosts.lookupFor(w.services)
+	lookup := w.Template.LookupFor(w.services)
 	for _, file := range slices.Sorted(maps.Keys(files)) {
-		text, left, err := w.Template.render(files[file], lookup)
+		text, left, err := w.Template.RenderWith(files[file], lookup)
 		omitted = cmp.Or(omitted, left)
 		changed := false
 		if err == nil {
@@ -147,7 +148,7 @@ func (w *Writer) writeAll() (messages []string, omitted string, err error) {
 			errs = append(errs, err)
 		}
 		if changed {
-			messages = append(messages, describeWrite(file, w.Template.port, files[file]))
+			messages = append(messages, describeWrite(file, w.Template.Port, files[file]))
 		}
 	}
 	if len(errs) == 0 {
@@ -157,10 +158,10 @@ func (w *Writer) writeAll() (messages []string, omitted string, err error) {
 }
 
 // describeWrite describes a written file.
-func describeWrite(file, port string, services []Service) string {
+func describeWrite(file, port string, services []render.Service) string {
 	n := 0
 	for _, s := range services {
-		n += len(FilterByPort(s.Endpoints, port))
+		n += len(render.FilterByPort(s.Endpoints, port))
 	}
 	if n == 1 {
 		return fmt.Sprintf("wrote %s: 1 instance", file)
@@ -170,7 +171,7 @@ func describeWrite(file, port string, services []Service) string {
 
 // Once writes the files for the given services, and runs the command if a file has changed or the last
 // run failed.
-func (w *Writer) Once(services []Service) error {
+func (w *Writer) Once(services []render.Service) error {
 	w.init()
 	w.services = services
 	_, omitted, err := w.writeAll()
@@ -189,7 +190,7 @@ func (w *Writer) Once(services []Service) error {
 func (w *Writer) replace(file string, content []byte) (changed bool, err error) {
 	before, err := os.ReadFile(file)
 	unchanged := err == nil && bytes.Equal(before, content)
-	owned := w.State.Wrote || w.seen[file] || len(before) == 0 || bytes.HasPrefix(before, []byte(generatedHeader))
+	owned := w.State.Wrote || w.seen[file] || len(before) == 0 || bytes.HasPrefix(before, []byte(render.Header))
 	if !unchanged && !owned {
 		if err := w.backUp(file, before); err != nil {
 			return false, err

@@ -19,6 +19,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/render"
 )
 
 // testService returns a service with ports http and admin, and an instance for each number. Instances only
@@ -33,13 +34,13 @@ func testService(job string, instances ...int) *discovery.Service {
 	return s
 }
 
-func services(job string, instances ...int) []Service {
-	return []Service{NewService(testService(job, instances...), "", 7)}
+func services(job string, instances ...int) []render.Service {
+	return []render.Service{render.NewService(testService(job, instances...), "", 7)}
 }
 
-func builtin(t *testing.T, name string) *Template {
+func builtin(t *testing.T, name string) *render.Template {
 	t.Helper()
-	tmpl, err := ReadTemplate(name, "")
+	tmpl, err := render.ReadTemplate(name, "")
 	require.NoError(t, err)
 	return tmpl
 }
@@ -82,7 +83,7 @@ web/prod/shop/http/1 127.0.0.1 31001
 	require.NoError(t, os.WriteFile(own, example[1], 0o600))
 	front := testService("web/prod/front", 0)
 	front.Labels = map[string]string{"tier": "front"}
-	text, _, err = builtin(t, own).Render(append(s, NewService(front, "", 7)))
+	text, _, err = builtin(t, own).Render(append(s, render.NewService(front, "", 7)))
 	require.NoError(t, err)
 	require.Equal(t, "\nweb-prod-front-admin:\nweb-prod-front-http: 127.0.0.1:31000\n", string(text),
 		"the other has no such label")
@@ -92,13 +93,13 @@ web/prod/shop/http/1 127.0.0.1 31001
 		"{{range .Services}}{{range .Ports}}{{.Sevrers}}{{end}}{{end}}",
 	} {
 		require.NoError(t, os.WriteFile(own, []byte(bad), 0o600))
-		_, err := ReadTemplate(own, "")
+		_, err := render.ReadTemplate(own, "")
 		require.ErrorContains(t, err, "the template is not valid")
 	}
 	require.NoError(t, os.WriteFile(own, []byte("{{index .Services 1}}"), 0o600)) // there may be as many
 	_, _, err = builtin(t, own).Render(s)
 	require.ErrorContains(t, err, "render the template")
-	_, err = ReadTemplate("haproxy", "")
+	_, err = render.ReadTemplate("haproxy", "")
 	require.ErrorContains(t, err,
 		"built-in template, which are envoy, haproxy-map, haproxy-servers, nginx, prometheus, traefik")
 }
@@ -132,7 +133,7 @@ func TestOnce(t *testing.T) {
 type writerFixture struct {
 	*testing.T
 	keeper   *Writer
-	updates  chan []Service
+	updates  chan []render.Service
 	mu       sync.Mutex
 	messages []string
 	changed  chan struct{}
@@ -140,7 +141,7 @@ type writerFixture struct {
 
 func startWriter(t *testing.T, command string) *writerFixture {
 	t.Helper()
-	k := &writerFixture{T: t, updates: make(chan []Service), changed: make(chan struct{}, 100)}
+	k := &writerFixture{T: t, updates: make(chan []render.Service), changed: make(chan struct{}, 100)}
 	k.keeper = &Writer{Template: builtin(t, "haproxy-map"), File: filepath.Join(t.TempDir(), "map"), Command: command,
 		Report: func(text string) {
 			k.mu.Lock()
@@ -244,7 +245,7 @@ func TestWriter_OmitsUnresolvedHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tmpl := builtin(t, "haproxy-map")
 		var resolves atomic.Bool
-		tmpl.hosts.lookUp = func(host string) (string, error) {
+		tmpl.Resolve = func(host string) (string, error) {
 			if host == "new.example" && !resolves.Load() {
 				return "", errors.New("lookup new.example: no such host")
 			}
@@ -260,10 +261,10 @@ func TestWriter_OmitsUnresolvedHosts(t *testing.T) {
 		}
 		serving := testService("web/prod/shop", 0, 1)
 		serving.Instances[0].Host = "new.example"
-		updates, ended := make(chan []Service), make(chan struct{})
+		updates, ended := make(chan []render.Service), make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { k.Run(ctx, updates); close(ended) }()
-		updates <- []Service{NewService(serving, "", 7)}
+		updates <- []render.Service{render.NewService(serving, "", 7)}
 		require.Contains(t, <-messages, "wrote")
 		require.Contains(t, <-messages,
 			"left out the instances on new.example: lookup new.example: no such host; retrying in 1s")
@@ -296,7 +297,7 @@ func TestWriter_TemplateFails(t *testing.T) {
 		var fail atomic.Bool
 		fail.Store(true)
 		tmpl := builtin(t, "haproxy-map")
-		tmpl.hosts.lookUp = func(host string) (string, error) {
+		tmpl.Resolve = func(host string) (string, error) {
 			if fail.Load() {
 				return "", errors.New("no such host")
 			}
@@ -307,7 +308,7 @@ func TestWriter_TemplateFails(t *testing.T) {
 			Template: tmpl, File: filepath.Join(t.TempDir(), "map"), Report: func(text string) { messages <- text },
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		updates, ended := make(chan []Service), make(chan struct{})
+		updates, ended := make(chan []render.Service), make(chan struct{})
 		go func() { k.Run(ctx, updates); close(ended) }()
 		updates <- services("web/prod/shop", 0)
 		synctest.Wait()

@@ -73,7 +73,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 		"scheduler/store/history", "scheduler/events/eventlog", "scheduler/events/webhook", "scheduler/events/firehose",
 		"scheduler/frontends/repository", "scheduler/frontends/marathon", "scheduler/verify/resolve",
 		"scheduler/autoscale", "scheduler/verify/sources", "scheduler/query/attention", "scheduler/problemscan",
-		"scheduler/tokenuse", "scheduler/query/unixusers",
+		"scheduler/tokenuse", "scheduler/query/unixusers", "scheduler/discovery/endpointfiles",
 	}},
 	{[]string{"devcluster"}, []string{".", "cli", "scheduler/sim", "e2e", "packaging"}},
 	{

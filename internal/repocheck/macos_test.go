@@ -3,6 +3,7 @@ package repocheck
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,11 +23,13 @@ func TestOtherSystems(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
+	shared := []string{
+		"scheduler/discovery", "scheduler/discovery/render", "scheduler/store/backup", "scheduler/verify/registry",
+	}
 	var servers []string
 	for _, name := range strings.Fields(run(t, "list", "-deps", ".")) {
 		dir, ours := strings.CutPrefix(name, module)
-		if ours && within(dir, "scheduler", "executor", "devcluster", "ui") && dir != "scheduler/discovery" &&
-			dir != "scheduler/store/backup" && dir != "scheduler/verify/registry" {
+		if ours && within(dir, "scheduler", "executor", "devcluster", "ui") && !slices.Contains(shared, dir) {
 			servers = append(servers, dir)
 		}
 	}

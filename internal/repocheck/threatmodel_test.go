@@ -97,7 +97,7 @@ func TestThreatModel_NamesRoutes(t *testing.T) {
 		"push-repository": "`/v1/repositories/{repository}/push`", "accept-executor": "`/v1/executor/exec`",
 		"get-registry-login": "`/v1/executor/registry-login`", "give-identity": "`/v1/executor/identity`",
 		"get-discovery": "`/.well-known/openid-configuration`", "get-key-set": "`/.well-known/jwks.json`",
-		"get-login": "`/v1/login`",
+		"get-login": "`/v1/login`", "follow-endpoint-files": "`/v1/executor/endpoints`",
 	}
 	require.Len(t, public, len(names))
 	for _, id := range public {

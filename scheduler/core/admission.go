@@ -41,6 +41,7 @@ type Planned struct {
 type PlannedJob struct {
 	Rejection *admit.Rejection // nil if the job would be admitted
 	Warnings  []string         // about workflows that would no longer run, runs that keep their deploy, and schedules
+	Endpoints []string         // why files would list no endpoints, whether or not the job changes
 }
 
 func (ds *deploys) plan(op PlanJobs) Result {
@@ -53,13 +54,14 @@ func (ds *deploys) plan(op PlanJobs) Result {
 		planned.Rejection = admit.Check(ds.admission, r)
 		members = []*admit.Rejection{planned.Rejection}
 	}
-	stays := ds.newStayCheck()
+	stays, ofEndpoints := ds.newStayCheck(), admit.EndpointWarnings(ds.admission, op.Jobs, op.Beside)
 	for i, job := range op.Jobs {
 		result := PlannedJob{Rejection: members[i]}
 		if j := ds.jobByKey[job.Key()]; j != nil {
 			result.Warnings = ds.breakageWarnings(j, job.Spec())
 		}
 		if result.Rejection == nil && planned.Rejection == nil {
+			result.Endpoints = ofEndpoints[i]
 			result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
 			result.Warnings = append(result.Warnings, ds.scheduleWarnings(ds.jobByKey[job.Key()], job.Root().Full)...)
 		}

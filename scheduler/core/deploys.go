@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -147,6 +149,10 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	secrets := chooseSecrets(ds.rolledOutSecrets(p.class))
 	d := ds.addDeploy(p.class, op.Notes, actor)
 	d.rec.Secrets = secrets.Pins()
+	d.rec.Variables, d.rec.Fleet = op.Variables, op.Fleet
+	if op.RedeployOf != 0 {
+		d.rec.Variables = j.deploy(op.RedeployOf).record().GetVariables()
+	}
 	ds.deployTaskJobs(j, d, tasks, op, actor)
 	var old *api.Spec
 	if created {
@@ -200,6 +206,9 @@ func (r *jobRollout) admissionState() admit.Rollout {
 // putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.
 func (ds *deploys) putUnchanged(j *job, instances *int, op PutJob, actor string) Result {
 	result, from := unchanged(j), j.rec.Instances
+	if d := j.requested(); op.Variables != nil && !proto.Equal(op.Variables, d.rec.Variables) {
+		ds.editDeploy(d).Variables = op.Variables
+	}
 	if instances != nil {
 		result = ds.putInstances(j, uint32(*instances), op, actor)
 	}

@@ -112,7 +112,7 @@ func (ds *deploys) startRedeployment(
 	ds.runs.decideCron(j)
 	d := &deploy{entry: entryOf(&record.Deploy{Job: j.rec.Key, Number: j.nextDeploy(), Spec: source.rec.Spec,
 		Image: source.rec.Image, Signatures: source.rec.Signatures, Digest: source.rec.Digest,
-		Defaults: source.rec.Defaults})}
+		Defaults: source.rec.Defaults, Variables: source.rec.Variables})}
 	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
 	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
 	d.rec.Secrets = again.secrets.Pins()

@@ -112,7 +112,7 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	if err != nil {
 		return &Error{Kind: Invalid, Detail: err.Error()}
 	}
-	op := PutJob{Job: admitted, Supersede: g.rec.Replace,
+	op := PutJob{Job: admitted, Supersede: g.rec.Replace, Variables: m.Variables, Fleet: g.rec.Fleet,
 		Notes: Notes{Author: g.rec.Author, Message: g.rec.Message, Links: g.rec.Links}}
 	current, scales := gs.intentOf(m.Job), uint32(0)
 	if j := gs.jobByKey[m.Job]; j != nil {

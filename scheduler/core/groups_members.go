@@ -46,6 +46,7 @@ func (g *deployGroup) job(i int) (*admit.Job, error) {
 // dropSpec frees what a member needs only until it begins.
 func dropSpec(m *record.GroupMember) {
 	m.Spec, m.Image, m.Signatures, m.CheckedTasks = nil, nil, nil, nil
+	m.Variables = nil
 }
 
 // noteSuperseded records which members have got a later submission.

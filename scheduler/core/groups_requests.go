@@ -23,9 +23,12 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	}
 	op.Jobs, _ = admit.DeployOrder(gs.deploys.admission, op.Jobs)
 	rec := &record.Group{State: deployInProgress, Author: cmp.Or(op.Author, actor), Message: op.Message,
-		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Unchecked: op.Unchecked, Actor: actor}
+		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Unchecked: op.Unchecked, Actor: actor,
+		Fleet: op.Fleet}
 	for _, job := range op.Jobs {
-		rec.Members = append(rec.Members, memberOf(job))
+		m := memberOf(job)
+		m.Variables = op.Variables[m.Job]
+		rec.Members = append(rec.Members, m)
 	}
 	if g := gs.findRepeated(rec); g != nil {
 		return Result{Group: g.rec.Id}, nil

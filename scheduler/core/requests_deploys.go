@@ -15,6 +15,9 @@ type PutJob struct {
 	// Create rejects the request if the job exists (If-None-Match: *).
 	Create bool
 	Notes
+	// Variables are stored with the deploy, even if the job has it already. nil means that they are unknown.
+	Variables *record.Variables
+	Fleet     string // see api.DeployRequest
 	// Supersede replaces an unfinished deploy, which would otherwise cause the request to be rejected.
 	Supersede bool
 	// Resume resumes a paused job. It is paused again if the deploy fails.
@@ -173,6 +176,8 @@ const (
 type PutGroup struct {
 	Jobs []*admit.Job
 	Notes
+	Variables map[string]*record.Variables // by job; see PutJob
+	Fleet     string                       // see api.DeployRequest
 	Supersede bool
 	// Unchecked lets its stops go without a preflight.
 	Unchecked bool

@@ -21,6 +21,9 @@ func (m *master) recordChecks(t *task, u *Update) {
 		if problem := redactedText(r.SecretsProblem); problem != rec.Waits.GetSecrets() {
 			rec.EditWaits().Secrets = problem
 		}
+		if problem := redactedText(r.FilesProblem); problem != rec.Waits.GetFiles() {
+			rec.EditWaits().Files = problem
+		}
 	}
 	if u.Report != nil && u.Source == SourceExecutor {
 		m.editTask(t).SkipHealthUntil = u.Report.SkipHealthUntil

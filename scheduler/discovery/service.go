@@ -118,9 +118,6 @@ func (s Selection) Matches(svc *Service) bool {
 	return s.MatchesLabels(svc.Labels) && s.MatchesName(svc.Job)
 }
 
-// IsPattern reports whether job contains wildcards.
-func IsPattern(job string) bool { return strings.ContainsAny(job, `*?[\`) }
-
 // Backend returns the name of a load balancer's backend for a job's port.
 func Backend(job, port string) string { return strings.ReplaceAll(job, "/", "_") + "_" + port }
 

@@ -70,13 +70,20 @@ func (v *View) filterInstances(r *record.Job, match func(service.Route) bool) (a
 
 // Rollback is record.JobHistory.Rollback for a job of the view.
 func (v *View) Rollback(r *record.Job, requested uint32) record.Rollback {
+	return v.history(r).Rollback(requested)
+}
+
+// SuccessfulDeploy is record.JobHistory.Successful for a job of the view.
+func (v *View) SuccessfulDeploy(r *record.Job) *record.Deploy { return v.history(r).Successful() }
+
+func (v *View) history(r *record.Job) record.JobHistory {
 	deploys := func(yield func(*record.Deploy) bool) { v.Deploys(r.Key, yield) }
 	return record.JobHistory{
 		Job: r, Rollout: v.Rollout(r.Key),
 		Deploys:   slices.SortedFunc(deploys, func(a, b *record.Deploy) int { return cmp.Compare(a.Number, b.Number) }),
 		Tasks:     func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) },
 		Instances: func(yield func(*record.Instance) bool) { v.Instances(r.Key, yield) },
-	}.Rollback(requested)
+	}
 }
 
 // Instances yields the records of a service's instances. Those that serve have none.

@@ -177,6 +177,7 @@ func (s deployHandlers) deployResponse(
 	}
 	out := reply(s.deployWithProgress(v, d, r))
 	out.Body.RollbackSecrets = s.rollbackSecrets(v, r, d)
+	out.Body.Variables = callerOf(ctx).variablesOf(d)
 	out.Body.Actions = s.newActionFinder(ctx, v).ofDeploy(r, d)
 	text, err := json.Marshal(out.Body)
 	if err != nil {

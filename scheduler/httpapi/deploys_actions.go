@@ -70,6 +70,7 @@ func (s deployHandlers) startDeploy(
 	out, err := s.writeDeploy(ctx, core.PutJob{
 		Job: job, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
 		DeployPools: pools, BasedOn: body.BasedOn, Unchecked: body.Unchecked,
+		Variables: storedVariables(body.Variables), Fleet: body.Fleet,
 	})
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)

@@ -148,6 +148,7 @@ func (s groupHandlers) startGroup(
 	out, err := s.writeGroup(ctx, core.PutGroup{
 		Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, DeployPools: pools,
 		BasedOn: body.BasedOn, Unchecked: body.Unchecked,
+		Variables: storedVariablesByJob(body.Variables), Fleet: body.Fleet,
 	})
 	if err != nil {
 		return nil, err

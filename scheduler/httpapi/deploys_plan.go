@@ -64,6 +64,7 @@ func (s *handlerDeps) planOf(
 		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
 	}
 	if planned.Rejection == nil {
+		out.Warnings = append(out.Warnings, planned.Endpoints...)
 		out.Warnings = append(out.Warnings, s.queryWarnings(ctx, job.Spec())...)
 		out.Warnings = append(out.Warnings, s.artifactWarnings(ctx, v, job.Spec())...)
 	}

@@ -45,7 +45,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 	return api.Deploy{
 		Job: d.Job, Number: d.Number, Kind: api.DeployKind(enumName(deployKinds, int32(d.Kind))),
 		State: api.DeployState(enumName(deployStates, int32(d.State))), Reason: d.Reason, From: d.From, Of: d.Of,
-		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
+		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group, Fleet: d.Fleet,
 		CreatedAt: millis(d.CreatedAt), EndedAt: record.OptionalTime(d.EndedAt), Signatures: resolve.Signatures(d),
 		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d), HealthSkipped: d.HealthSkipped,
 		Defaults: d.Edition(), Secrets: d.Secrets, EndedBy: d.EndedBy, Diagnosis: diagnose.OfDeploy(d, ""),

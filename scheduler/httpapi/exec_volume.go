@@ -123,7 +123,7 @@ func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.V
 }
 
 // addTemplates gives a command on a volume the files and env_templates of its job, except those that need something
-// that it lacks, such as a secret, a port or the job's image.
+// that it lacks, such as a secret, a port, endpoints or the job's image.
 func addTemplates(spec, own *api.Spec, volume *record.Volume) {
 	ofInstance := strings.NewReplacer("$(PERIGEE_JOB)", volume.Job,
 		"$(PERIGEE_INSTANCE)", fmt.Sprint(volume.Instance), "$(PERIGEE_INSTANCE+1)", fmt.Sprint(volume.Instance+1))
@@ -146,7 +146,7 @@ func addTemplates(spec, own *api.Spec, volume *record.Volume) {
 		}
 		trial := *spec
 		trial.Files = map[string]api.ConfigFile{path: file}
-		if spec.Image == own.Image && len(trial.Validate()) == 0 {
+		if file.Endpoints == nil && spec.Image == own.Image && len(trial.Validate()) == 0 {
 			files[path] = file
 		}
 	}

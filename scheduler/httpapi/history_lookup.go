@@ -81,6 +81,7 @@ func (s *handlerDeps) pastDeploy(
 	}
 	out := reply(deployOf(d))
 	out.Body.Archived = s.Scheduler.View().Deploy(d.Job, d.Number) == nil
+	out.Body.Variables = callerOf(ctx).variablesOf(d)
 	if original {
 		out.Body.Spec = originalSpec(callerOf(ctx), d)
 	} else if len(d.Spec) > 0 {

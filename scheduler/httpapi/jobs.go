@@ -44,6 +44,7 @@ type listJobsInput struct {
 	Sort       string `query:"sort" enum:"name,health,deploy,last_run" doc:"Order of the jobs: by name, which is the default; the worst health first; the newest deploy first; or the run that ended last first"`
 	Reverse    bool   `query:"reverse" doc:"Reverse the order; jobs without a run stay last"`
 	RecentRuns bool   `query:"recent_runs" doc:"Include the newest runs of each job that is not a service"`
+	Variables  bool   `query:"variables" doc:"Include the variables of each job's deploys"`
 }
 
 // prefix returns the common prefix of the keys of all jobs that may match.
@@ -93,6 +94,9 @@ func (s jobHandlers) listJobs(
 		}
 		return withQuarantine(v, s.apiJob(ctx, v, r, false)), true
 	})
+	if err == nil && in.Variables {
+		addVariables(ctx, v, out.Body.Items)
+	}
 	if err == nil && in.RecentRuns {
 		s.addRecentRuns(ctx, v, out.Body.Items)
 	}

@@ -130,6 +130,7 @@ func parseDeployRequest(ctx context.Context, job string, body []byte) (*api.Depl
 		req.Spec = r.parseSpec("spec", tree.Field("spec"), job)
 	}
 	r.checkNotes(&req.DeployNotes)
+	r.addInvalid(req.ValidateOrigin())
 	return &req, r.err()
 }
 
@@ -171,6 +172,9 @@ func parseGroupRequest(ctx context.Context, body []byte) (*api.DeployGroupReques
 				req.Specs = append(req.Specs, *spec)
 			}
 		}
+	}
+	if len(r.errs) == 0 { // it needs the jobs of all specs
+		r.addInvalid(req.ValidateOrigin())
 	}
 	return &req, r.err()
 }

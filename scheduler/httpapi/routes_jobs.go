@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/execstream"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
+	"github.com/perigee-sched/perigee/scheduler/discovery/endpointfiles"
 	"github.com/perigee-sched/perigee/scheduler/tasks/tasklog"
 )
 
@@ -190,6 +191,10 @@ func (r routes) endpoints() {
 	d := newDiscoverer(r.handlerDeps)
 	formatHeaders := headerDocs{etag: "Changes with the response, for If-None-Match"}
 	r.tag = "endpoints"
+	files := endpointFileHandlers{r.handlerDeps, endpointfiles.New(r.Scheduler, d.directory)}
+	// Its body contains a key. A standby refuses it, so that the executor finds the leader.
+	r.handleRaw(operation{id: "follow-endpoint-files", route: "POST " + api.EndpointFilesPath, perm: anyone,
+		unlimited: true, local: true}, files.serve)
 	read(r, operation{id: "list-endpoints", route: "GET " + path, summary: "List the instances that serve, by job",
 		description: "A service must match at least one `job` and every `label`. See docs/users/routing.md " +
 			"for routers and monitoring.",

@@ -28,7 +28,7 @@ func newMetrics(registry *prometheus.Registry) (*metrics, error) {
 			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
 		}, []string{"method", "route"}),
 		streams: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "perigee_http_streams", Help: "Streams that are open: events, files."}, []string{"kind"}),
+			Name: "perigee_http_streams", Help: "Streams that are open, by kind."}, []string{"kind"}),
 		limited: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "perigee_http_limited_total", Help: "Requests rejected with 429, by limit: requests (per caller), " +
 				"strangers (anonymous requests per address), failures (invalid tokens)."},

@@ -2496,6 +2496,8 @@ type Deploy struct {
 	Origin        uint32            `protobuf:"varint,160,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                      // of a bounce, or a change of secrets only: the deploy that brought its spec
 	Defaults      uint32            `protobuf:"varint,220,opt,name=defaults,proto3" json:"defaults,omitempty"`                                                                                  // api.DefaultsEdition for the fields that spec leaves out; not part of digest
 	Failure       *DeployFailure    `protobuf:"bytes,210,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                     // its last failure; unset if it had none, or an earlier version has failed it
+	Variables     *Variables        `protobuf:"bytes,340,opt,name=variables,proto3" json:"variables,omitempty"`                                                                                 // not part of digest; unset if no request has said which it was given
+	Fleet         string            `protobuf:"bytes,341,opt,name=fleet,proto3" json:"fleet,omitempty"`                                                                                         // see api.DeployRequest.Fleet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2719,6 +2721,65 @@ func (x *Deploy) GetFailure() *DeployFailure {
 	return nil
 }
 
+func (x *Deploy) GetVariables() *Variables {
+	if x != nil {
+		return x.Variables
+	}
+	return nil
+}
+
+func (x *Deploy) GetFleet() string {
+	if x != nil {
+		return x.Fleet
+	}
+	return ""
+}
+
+// Variables are the values that a job file was given for its variables, by name.
+type Variables struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Values        map[string]string      `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Variables) Reset() {
+	*x = Variables{}
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Variables) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Variables) ProtoMessage() {}
+
+func (x *Variables) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Variables.ProtoReflect.Descriptor instead.
+func (*Variables) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Variables) GetValues() map[string]string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 // BeforeRun is a deploy's run of update.before. It outlasts the record of the run.
 type BeforeRun struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2732,7 +2793,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2744,7 +2805,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2757,7 +2818,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2847,7 +2908,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2920,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +2933,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Rollout) GetJob() string {
@@ -3202,13 +3263,14 @@ type Group struct {
 	Resolved      bool                   `protobuf:"varint,171,opt,name=resolved,proto3" json:"resolved,omitempty"`    // something was submitted for a member after the group had failed
 	Cause         string                 `protobuf:"bytes,210,opt,name=cause,proto3" json:"cause,omitempty"`           // of the failure of failed_job's deploy, which the group may remove; "" if that is unknown
 	EndedBy       string                 `protobuf:"bytes,150,opt,name=ended_by,proto3" json:"ended_by,omitempty"`     // the person who cancelled it, or ended its deploy in progress
+	Fleet         string                 `protobuf:"bytes,341,opt,name=fleet,proto3" json:"fleet,omitempty"`           // for the deploys of its members
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3282,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3295,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Group) GetId() string {
@@ -3348,6 +3410,13 @@ func (x *Group) GetEndedBy() string {
 	return ""
 }
 
+func (x *Group) GetFleet() string {
+	if x != nil {
+		return x.Fleet
+	}
+	return ""
+}
+
 type GroupMember struct {
 	state           protoimpl.MessageState  `protogen:"open.v1"`
 	Job             string                  `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -3371,14 +3440,15 @@ type GroupMember struct {
 	Inherited       bool                    `protobuf:"varint,155,opt,name=inherited,proto3" json:"inherited,omitempty"`        // a replaced group has changed the job; deploy is that group's until this one makes its own
 	Removed         bool                    `protobuf:"varint,156,opt,name=removed,proto3" json:"removed,omitempty"`            // by the group's rollback
 	RollbackFailed  bool                    `protobuf:"varint,157,opt,name=rollback_failed,proto3" json:"rollback_failed,omitempty"`
-	Defaults        uint32                  `protobuf:"varint,220,opt,name=defaults,proto3" json:"defaults,omitempty"` // the current api.DefaultsEdition when the group was submitted
+	Defaults        uint32                  `protobuf:"varint,220,opt,name=defaults,proto3" json:"defaults,omitempty"`  // the current api.DefaultsEdition when the group was submitted
+	Variables       *Variables              `protobuf:"bytes,340,opt,name=variables,proto3" json:"variables,omitempty"` // until its deploy begins
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3460,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3473,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -3560,6 +3630,13 @@ func (x *GroupMember) GetDefaults() uint32 {
 	return 0
 }
 
+func (x *GroupMember) GetVariables() *Variables {
+	if x != nil {
+		return x.Variables
+	}
+	return nil
+}
+
 // CheckedTask holds the results of the image and signature checks of a workflow task before its deploy.
 type CheckedTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3571,7 +3648,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3660,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3673,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -3730,7 +3807,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3742,7 +3819,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3755,7 +3832,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Task) GetId() string {
@@ -4457,7 +4534,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4469,7 +4546,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4482,7 +4559,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -4523,7 +4600,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4535,7 +4612,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4548,7 +4625,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -4570,7 +4647,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4582,7 +4659,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4595,7 +4672,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -4639,7 +4716,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4728,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4741,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -4725,7 +4802,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4814,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +4827,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Event) GetType() string {
@@ -4944,7 +5021,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4956,7 +5033,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4969,7 +5046,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Audit) GetOperation() string {
@@ -5033,6 +5110,7 @@ type TaskWaits struct {
 	KillGrace           *int64     `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"`                 // ms that a user has left it to exit, in place of stop.drain and stop.grace
 	OptionalDrain       int64      `protobuf:"varint,4,opt,name=optional_drain,proto3" json:"optional_drain,omitempty"`               // ms after stop_at that its KILL waits, unless somebody needs it to end; see api.Spec.Drains
 	Secrets             string     `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // see api.Report.SecretsProblem
+	Files               string     `protobuf:"bytes,340,opt,name=files,proto3" json:"files,omitempty"`                                // see api.Report.FilesProblem
 	ProvenAt            int64      `protobuf:"varint,230,opt,name=proven_at,proto3" json:"proven_at,omitempty"`                       // when Task.proven was last set
 	Credentials         bool       `protobuf:"varint,260,opt,name=credentials,proto3" json:"credentials,omitempty"`                   // see Task.AwaitsCredentials
 	// When its agent had lost contact, if it had at Task.unready_at. It only dates the outage for people.
@@ -5043,7 +5121,7 @@ type TaskWaits struct {
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5055,7 +5133,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5068,7 +5146,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskWaits) GetWasServing() bool {
@@ -5127,6 +5205,13 @@ func (x *TaskWaits) GetSecrets() string {
 	return ""
 }
 
+func (x *TaskWaits) GetFiles() string {
+	if x != nil {
+		return x.Files
+	}
+	return ""
+}
+
 func (x *TaskWaits) GetProvenAt() int64 {
 	if x != nil {
 		return x.ProvenAt
@@ -5159,7 +5244,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5171,7 +5256,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5184,7 +5269,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -5404,7 +5489,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\xf1\b\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\xc5\t\n" +
 	"\x06Deploy\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
@@ -5439,7 +5524,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x12\x17\n" +
 	"\x06origin\x18\xa0\x01 \x01(\rR\x06origin\x12\x1b\n" +
 	"\bdefaults\x18\xdc\x01 \x01(\rR\bdefaults\x12;\n" +
-	"\afailure\x18\xd2\x01 \x01(\v2 .perigee.record.v1.DeployFailureR\afailure\x1a8\n" +
+	"\afailure\x18\xd2\x01 \x01(\v2 .perigee.record.v1.DeployFailureR\afailure\x12;\n" +
+	"\tvariables\x18\xd4\x02 \x01(\v2\x1c.perigee.record.v1.VariablesR\tvariables\x12\x15\n" +
+	"\x05fleet\x18\xd5\x02 \x01(\tR\x05fleet\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -5449,7 +5536,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a>\n" +
 	"\x10TaskDeploysEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"|\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x88\x01\n" +
+	"\tVariables\x12@\n" +
+	"\x06values\x18\x01 \x03(\v2(.perigee.record.v1.Variables.ValuesEntryR\x06values\x1a9\n" +
+	"\vValuesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
 	"\tBeforeRun\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
@@ -5518,7 +5610,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x14SidecarFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12\n" +
-	"\x10_instances_afterJ\x04\b\f\x10\rJ\x04\b\r\x10\x0eJ\x04\b\x0e\x10\x0fJ\x04\b\x14\x10\x15J\x04\b\x1c\x10\x1dJ\x04\b\x1e\x10\x1fJ\x04\b#\x10$J\x04\bZ\x10[J\x04\b[\x10\\J\x04\bp\x10qJ\x04\bx\x10y\"\xc3\x04\n" +
+	"\x10_instances_afterJ\x04\b\f\x10\rJ\x04\b\r\x10\x0eJ\x04\b\x0e\x10\x0fJ\x04\b\x14\x10\x15J\x04\b\x1c\x10\x1dJ\x04\b\x1e\x10\x1fJ\x04\b#\x10$J\x04\bZ\x10[J\x04\b[\x10\\J\x04\bp\x10qJ\x04\bx\x10y\"\xda\x04\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -5540,11 +5632,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"failed_job\x12\x1b\n" +
 	"\bresolved\x18\xab\x01 \x01(\bR\bresolved\x12\x15\n" +
 	"\x05cause\x18\xd2\x01 \x01(\tR\x05cause\x12\x1b\n" +
-	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x1a8\n" +
+	"\bended_by\x18\x96\x01 \x01(\tR\bended_by\x12\x15\n" +
+	"\x05fleet\x18\xd5\x02 \x01(\tR\x05fleet\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x06\n" +
 	"\vGroupMember\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x16\n" +
@@ -5570,7 +5663,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tinherited\x18\x9b\x01 \x01(\bR\tinherited\x12\x19\n" +
 	"\aremoved\x18\x9c\x01 \x01(\bR\aremoved\x12)\n" +
 	"\x0frollback_failed\x18\x9d\x01 \x01(\bR\x0frollback_failed\x12\x1b\n" +
-	"\bdefaults\x18\xdc\x01 \x01(\rR\bdefaults\x1a_\n" +
+	"\bdefaults\x18\xdc\x01 \x01(\rR\bdefaults\x12;\n" +
+	"\tvariables\x18\xd4\x02 \x01(\v2\x1c.perigee.record.v1.VariablesR\tvariables\x1a_\n" +
 	"\x11CheckedTasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
 	"\x05value\x18\x02 \x01(\v2\x1e.perigee.record.v1.CheckedTaskR\x05value:\x028\x01\"C\n" +
@@ -5759,7 +5853,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\xba\x03\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xd1\x03\n" +
 	"\tTaskWaits\x12 \n" +
 	"\vwas_serving\x18d \x01(\bR\vwas_serving\x122\n" +
 	"\x14unconfirmed_endpoint\x18e \x01(\bR\x14unconfirmed_endpoint\x12$\n" +
@@ -5772,7 +5866,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"kill_grace\x18\x03 \x01(\x03H\x00R\n" +
 	"kill_grace\x88\x01\x01\x12&\n" +
 	"\x0eoptional_drain\x18\x04 \x01(\x03R\x0eoptional_drain\x12\x18\n" +
-	"\asecrets\x18x \x01(\tR\asecrets\x12\x1d\n" +
+	"\asecrets\x18x \x01(\tR\asecrets\x12\x15\n" +
+	"\x05files\x18\xd4\x02 \x01(\tR\x05files\x12\x1d\n" +
 	"\tproven_at\x18\xe6\x01 \x01(\x03R\tproven_at\x12!\n" +
 	"\vcredentials\x18\x84\x02 \x01(\bR\vcredentials\x12\x1d\n" +
 	"\tabsent_at\x18\xdd\x01 \x01(\x03R\tabsent_atB\r\n" +
@@ -5862,7 +5957,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -5892,115 +5987,120 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Cancellation)(nil),    // 25: perigee.record.v1.Cancellation
 	(*Timed)(nil),           // 26: perigee.record.v1.Timed
 	(*Deploy)(nil),          // 27: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 28: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 29: perigee.record.v1.Rollout
-	(*Group)(nil),           // 30: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 31: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 32: perigee.record.v1.CheckedTask
-	(*Task)(nil),            // 33: perigee.record.v1.Task
-	(*Retry)(nil),           // 34: perigee.record.v1.Retry
-	(*Timeline)(nil),        // 35: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 36: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 37: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 38: perigee.record.v1.Event
-	(*Audit)(nil),           // 39: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 40: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 41: perigee.record.v1.Probation
-	nil,                     // 42: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 43: perigee.record.v1.Job.RejectedSecretsEntry
-	nil,                     // 44: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 45: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 46: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 47: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 48: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 49: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 50: perigee.record.v1.Group.LinksEntry
-	nil,                     // 51: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 52: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 53: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 54: perigee.record.v1.Restored
-	(*Trust)(nil),           // 55: perigee.record.v1.Trust
-	(*Results)(nil),         // 56: perigee.record.v1.Results
-	(*Wait)(nil),            // 57: perigee.record.v1.Wait
-	(*Stopwatch)(nil),       // 58: perigee.record.v1.Stopwatch
-	(*DeployFailure)(nil),   // 59: perigee.record.v1.DeployFailure
-	(RunState)(0),           // 60: perigee.record.v1.RunState
-	(ArtifactMethod)(0),     // 61: perigee.record.v1.ArtifactMethod
-	(*RunResources)(nil),    // 62: perigee.record.v1.RunResources
-	(*Diagnosis)(nil),       // 63: perigee.record.v1.Diagnosis
+	(*Variables)(nil),       // 28: perigee.record.v1.Variables
+	(*BeforeRun)(nil),       // 29: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 30: perigee.record.v1.Rollout
+	(*Group)(nil),           // 31: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 32: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 33: perigee.record.v1.CheckedTask
+	(*Task)(nil),            // 34: perigee.record.v1.Task
+	(*Retry)(nil),           // 35: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 36: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 37: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 38: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 39: perigee.record.v1.Event
+	(*Audit)(nil),           // 40: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 41: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 42: perigee.record.v1.Probation
+	nil,                     // 43: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 44: perigee.record.v1.Job.RejectedSecretsEntry
+	nil,                     // 45: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 46: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 47: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 48: perigee.record.v1.Variables.ValuesEntry
+	nil,                     // 49: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 50: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 51: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 52: perigee.record.v1.Group.LinksEntry
+	nil,                     // 53: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 54: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 55: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 56: perigee.record.v1.Restored
+	(*Trust)(nil),           // 57: perigee.record.v1.Trust
+	(*Results)(nil),         // 58: perigee.record.v1.Results
+	(*Wait)(nil),            // 59: perigee.record.v1.Wait
+	(*Stopwatch)(nil),       // 60: perigee.record.v1.Stopwatch
+	(*DeployFailure)(nil),   // 61: perigee.record.v1.DeployFailure
+	(RunState)(0),           // 62: perigee.record.v1.RunState
+	(ArtifactMethod)(0),     // 63: perigee.record.v1.ArtifactMethod
+	(*RunResources)(nil),    // 64: perigee.record.v1.RunResources
+	(*Diagnosis)(nil),       // 65: perigee.record.v1.Diagnosis
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	54, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	55, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	56, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	57, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
 	13, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
 	18, // 5: perigee.record.v1.Cluster.removed_jobs:type_name -> perigee.record.v1.RemovedJob
 	12, // 6: perigee.record.v1.Cluster.absent_agents:type_name -> perigee.record.v1.AbsentAgents
 	26, // 7: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	25, // 8: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	24, // 9: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	56, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	57, // 11: perigee.record.v1.Job.wait:type_name -> perigee.record.v1.Wait
+	58, // 10: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	59, // 11: perigee.record.v1.Job.wait:type_name -> perigee.record.v1.Wait
 	23, // 12: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
 	21, // 13: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
 	21, // 14: perigee.record.v1.Job.scale:type_name -> perigee.record.v1.Scaling
 	21, // 15: perigee.record.v1.Job.past_scalings:type_name -> perigee.record.v1.Scaling
-	42, // 16: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	57, // 17: perigee.record.v1.Job.dependency:type_name -> perigee.record.v1.Wait
+	43, // 16: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	59, // 17: perigee.record.v1.Job.dependency:type_name -> perigee.record.v1.Wait
 	17, // 18: perigee.record.v1.Job.intent:type_name -> perigee.record.v1.Intent
-	43, // 19: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
+	44, // 19: perigee.record.v1.Job.rejected_secrets:type_name -> perigee.record.v1.Job.RejectedSecretsEntry
 	16, // 20: perigee.record.v1.Job.sources:type_name -> perigee.record.v1.SourceCheck
 	2,  // 21: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	58, // 22: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	60, // 22: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
 	26, // 23: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
 	0,  // 24: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
 	1,  // 25: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 26: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 27: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	44, // 28: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	45, // 29: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	46, // 30: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	28, // 31: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	59, // 32: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
-	60, // 33: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	22, // 34: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	4,  // 35: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	4,  // 36: perigee.record.v1.Rollout.reached:type_name -> perigee.record.v1.RolloutPhase
-	58, // 37: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
-	2,  // 38: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	5,  // 39: perigee.record.v1.Rollout.pause:type_name -> perigee.record.v1.RolloutPause
-	47, // 40: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	48, // 41: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	49, // 42: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 43: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	31, // 44: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	50, // 45: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	51, // 46: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	22, // 47: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	6,  // 48: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	7,  // 49: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	52, // 50: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	40, // 51: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	36, // 52: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	8,  // 53: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	61, // 54: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	34, // 55: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	36, // 56: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	6,  // 57: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	39, // 58: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	62, // 59: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	63, // 60: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
-	41, // 61: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	53, // 62: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	20, // 63: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	19, // 64: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
-	32, // 65: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	45, // 28: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	46, // 29: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	47, // 30: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	29, // 31: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	61, // 32: perigee.record.v1.Deploy.failure:type_name -> perigee.record.v1.DeployFailure
+	28, // 33: perigee.record.v1.Deploy.variables:type_name -> perigee.record.v1.Variables
+	48, // 34: perigee.record.v1.Variables.values:type_name -> perigee.record.v1.Variables.ValuesEntry
+	62, // 35: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	22, // 36: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	4,  // 37: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	4,  // 38: perigee.record.v1.Rollout.reached:type_name -> perigee.record.v1.RolloutPhase
+	60, // 39: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 40: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	5,  // 41: perigee.record.v1.Rollout.pause:type_name -> perigee.record.v1.RolloutPause
+	49, // 42: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	50, // 43: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	51, // 44: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 45: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	32, // 46: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	52, // 47: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	53, // 48: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	22, // 49: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	28, // 50: perigee.record.v1.GroupMember.variables:type_name -> perigee.record.v1.Variables
+	6,  // 51: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	7,  // 52: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	54, // 53: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	41, // 54: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	37, // 55: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	8,  // 56: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	63, // 57: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	35, // 58: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	37, // 59: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	6,  // 60: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	40, // 61: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	64, // 62: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	65, // 63: perigee.record.v1.Event.diagnosis:type_name -> perigee.record.v1.Diagnosis
+	42, // 64: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	55, // 65: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	20, // 66: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	19, // 67: perigee.record.v1.Job.RejectedSecretsEntry.value:type_name -> perigee.record.v1.RejectedSecret
+	33, // 68: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -6016,16 +6116,16 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[20].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[24].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[31].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[21].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[25].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   45,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -176,6 +176,17 @@ func (h JobHistory) previousVersion(current *Deploy) uint32 {
 	return 0
 }
 
+// Successful returns the deploy that runs successfully: the last that has succeeded, unless a rollback leaves it. It
+// returns nil if there is none.
+func (h JobHistory) Successful() *Deploy {
+	for _, d := range slices.Backward(h.Deploys) {
+		if d.Number <= h.Job.Stable && d.hasSucceeded() && !h.wasLeft(d) {
+			return d
+		}
+	}
+	return nil
+}
+
 // wasLeft reports whether a rollback has gone back past a deploy.
 func (h JobHistory) wasLeft(d *Deploy) bool {
 	return slices.ContainsFunc(h.Deploys, func(r *Deploy) bool {

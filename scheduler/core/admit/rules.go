@@ -44,6 +44,7 @@ var rules = []rule{
 	{on: anySpec | Scale | BeginRollout, problems: usableBalancer},
 	{on: newSpec, problems: allowedLabels},
 	{on: anySpec, problems: permittedRelations, fatal: true},
+	{on: newSpec, problems: listableServices},
 	{on: anySpec, problems: awaitableJobs},
 	{on: anySpec, problems: runnableJobs},
 	{on: anySpec, problems: usablePools},

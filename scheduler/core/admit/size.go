@@ -3,7 +3,7 @@ package admit
 import "github.com/perigee-sched/perigee/api"
 
 // A deploy or a deploy group is one record, which has to fit into a journal entry of 500 KiB together with its notes
-// (at most 46 KiB) and a reason.
+// (at most 46 KiB), its variables (api.MaxVariables) and a reason.
 const (
 	// maxUnitBytes limits a unit's spec, image settings and signatures together.
 	maxUnitBytes = 420 << 10

@@ -49,7 +49,7 @@ func awaitableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
 // deploy.
 func (c *checker) mayAwait(u *Unit, other *api.Spec) bool {
 	switch {
-	case slices.ContainsFunc(other.Dependents, func(pattern string) bool { return matches(pattern, u.Spec.Job) }):
+	case other.NamesDependent(u.Spec.Job):
 		return true
 	case !other.MayDepend(u.Spec.Job):
 		return false

@@ -39,6 +39,14 @@ func New(view func() *engine.View, specs *Specs) *Directory {
 
 // Service returns a service, or nil if there is none with that name. Callers must not modify it.
 func (d *Directory) Service(job string) *discovery.Service {
+	if l := d.Listing(job); l != nil {
+		return l.Service
+	}
+	return nil
+}
+
+// Listing is like Service. It returns the same pointer for as long as nothing in the listing changes.
+func (d *Directory) Listing(job string) *Listing {
 	v := d.view()
 	r := v.Job(job)
 	if r == nil {
@@ -55,10 +63,7 @@ func (d *Directory) Service(job string) *discovery.Service {
 		return nil // removed in the meantime
 	}
 	d.jobs[i] = d.updateEntry(v, r, d.jobs[i])
-	if d.jobs[i].Listing == nil {
-		return nil
-	}
-	return d.jobs[i].Service
+	return d.jobs[i].Listing
 }
 
 // find returns the index of a job in jobs. The caller holds mu.

@@ -23,6 +23,16 @@ type Listing struct {
 	Digest   [sha256.Size]byte // of the whole description
 }
 
+// Spec returns the spec of the service's current version, or nil if l is nil.
+func (l *Listing) Spec() *api.Spec {
+	for i := 0; l != nil && i < len(l.Versions); i++ {
+		if l.Versions[i].IsCurrent {
+			return l.Versions[i].Spec
+		}
+	}
+	return nil
+}
+
 // Version has the running instances that one deploy routes.
 type Version struct {
 	Deploy    *record.Deploy

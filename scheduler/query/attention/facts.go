@@ -68,6 +68,7 @@ type Facts struct {
 	sourceProblems            []api.Attention
 	teardownProblems          []api.Attention
 	credentials               credentialFacts
+	endpoints                 endpointFacts
 	unsupportedExecutor       *record.Task // the oldest live task with one
 
 	// Builds caches the job's builds. The first reader that needs them stores them.
@@ -128,6 +129,7 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 			f.afterCrashes = t
 		}
 		f.credentials.add(cluster, t)
+		f.endpoints.add(t)
 		if hasUnsupportedExecutor(t) {
 			f.unsupportedExecutor = launchedFirst(f.unsupportedExecutor, t)
 		}
@@ -145,6 +147,9 @@ func (s *Finder) FactsOf(v *engine.View, r *record.Job) *Facts {
 	if p := s.Specs.Get(v.Deploy(r.Key, r.Deploy)); p != nil {
 		f.Kind, f.Schedule = p.Spec.Kind, p.Schedule
 		f.isBalanced = p.Spec.Balancer != nil
+		if len(p.Spec.EndpointFiles()) > 0 {
+			f.endpoints.spec = &p.Spec
+		}
 	}
 	if f.Kind == api.KindService {
 		f.addInstances(v, service.Describe(v, r))

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,7 @@ func (s *Finder) OfJob(v *engine.View, r *record.Job, f *Facts) (all []api.Atten
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
 		all = append(all, strandedProblems(v, r)...)
+		all = append(all, s.endpointProblems(v, r, &f.endpoints)...)
 		all = append(all, s.marathonProblems(r.Key)...)
 		s.blameLostNeighbor(v, r, all)
 	} else {
@@ -81,7 +83,9 @@ func (s *Finder) workflowTaskProblems(v *engine.View, workflow string) (all []ap
 			return ok
 		}
 		f, now := s.FactsOf(v, r), time.Now()
-		for _, a := range append(dependencyProblems(v, r, f, now), f.currentTaskProblems(v, now)...) {
+		problems := slices.Concat(dependencyProblems(v, r, f, now), f.currentTaskProblems(v, now),
+			s.endpointProblems(v, r, &f.endpoints))
+		for _, a := range problems {
 			if !seen[a.Reason] {
 				seen[a.Reason], a.Message = true, task+": "+a.Message
 				a.Diagnosis = diagnose.Within("task `"+task+"`", a.Diagnosis)

@@ -1,4 +1,4 @@
-package endpoints
+package render
 
 import (
 	"context"
@@ -14,13 +14,13 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
-// hosts resolves host names. If a name stops resolving, it returns the last known address.
-type hosts struct {
-	lookUp func(host string) (string, error) // returns an address
-	last   map[string]string
+// Hosts resolves host names. If a name stops resolving, it returns the last known address.
+type Hosts struct {
+	Resolve func(host string) (string, error) // returns an address
+	last    map[string]string
 }
 
-func newHosts() *hosts { return &hosts{lookUp: lookUp, last: map[string]string{}} }
+func newHosts() *Hosts { return &Hosts{Resolve: lookUp, last: map[string]string{}} }
 
 const (
 	// maxConcurrentLookups is the maximum number of concurrent lookups.
@@ -28,11 +28,11 @@ const (
 	lookupTimeout        = 5 * time.Second
 )
 
-// lazyLookup resolves hosts on its first call, and returns the errors for those that have never had an address.
-type lazyLookup func() map[string]error
+// Lookup resolves hosts on its first call, and returns the errors for those that have never had an address.
+type Lookup func() map[string]error
 
-// lookupFor returns a lookup of the hosts of services, which all renderings of these services can share.
-func (h *hosts) lookupFor(services []Service) lazyLookup {
+// LookupFor returns a lookup of the hosts of services, which all renderings of these services can share.
+func (h *Hosts) LookupFor(services []Service) Lookup {
 	return sync.OnceValue(func() map[string]error { return h.resolve(hostNames(services)) })
 }
 
@@ -49,7 +49,7 @@ func hostNames(services []Service) []string {
 
 // resolve resolves names. It returns the errors for names that have never had an address. It refreshes the other
 // names only until lookupTimeout has passed, so that a silent name server does not hold up changes of instances.
-func (h *hosts) resolve(names []string) map[string]error {
+func (h *Hosts) resolve(names []string) map[string]error {
 	var required, cached []string
 	for _, name := range names {
 		if h.last[name] == "" {
@@ -71,7 +71,7 @@ func (h *hosts) resolve(names []string) map[string]error {
 		}
 		wg.Go(func() {
 			defer func() { <-sem }()
-			ip, err := h.lookUp(name)
+			ip, err := h.Resolve(name)
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -87,8 +87,8 @@ func (h *hosts) resolve(names []string) map[string]error {
 
 // resolver provides the addresses for one rendering. It resolves all hosts on first use.
 type resolver struct {
-	*hosts
-	lookUpAll lazyLookup
+	*Hosts
+	lookUpAll Lookup
 	names     []string         // the hosts of this rendering
 	unknown   map[string]error // for some of names; nil before the lookup
 }
@@ -120,7 +120,7 @@ func (r *resolver) address(host string) (string, error) {
 	if err := r.unknown[host]; err != nil {
 		return "", err
 	}
-	return r.lookUp(host) // a host from the template itself
+	return r.Resolve(host) // a host from the template itself
 }
 
 // resolved returns servers with addresses for hosts. It leaves out servers whose host does not resolve.

@@ -1,4 +1,6 @@
-package endpoints
+// Package render turns the endpoints of services into the text that a load balancer or another client reads. The
+// command line and the scheduler share it, so both write the same files.
+package render
 
 import (
 	"bytes"
@@ -12,14 +14,15 @@ import (
 	"text/template"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
 // Template renders services as text.
 type Template struct {
-	t     *template.Template
-	port  string // requested port
-	hosts *hosts
+	Port string // the only port that services have; "" for all
+	*Hosts
+	t *template.Template
 }
 
 // maxTemplateSize is the maximum size of a template, in bytes.
@@ -33,7 +36,7 @@ func ReadTemplate(name, port string) (*Template, error) {
 		data, err := os.ReadFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s is neither a file nor a built-in template, which are %s: %w",
-				name, strings.Join(BuiltIn(), ", "), err)
+				name, strings.Join(api.EndpointTemplates(), ", "), err)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the template: %w", err)
@@ -43,7 +46,20 @@ func ReadTemplate(name, port string) (*Template, error) {
 		}
 		text = string(data)
 	}
-	t := &Template{port: port, hosts: newHosts()}
+	return parse(name, text, port)
+}
+
+// BuiltIn is ReadTemplate for a name that must never be read as a path.
+func BuiltIn(name, port string) (*Template, error) {
+	text, ok := builtIn[name]
+	if !ok {
+		return nil, fmt.Errorf("there is no built-in template %q", name)
+	}
+	return parse(name, text, port)
+}
+
+func parse(name, text, port string) (*Template, error) {
+	t := &Template{Port: port, Hosts: newHosts()}
 	var err error
 	t.t, err = template.New(name).Option("missingkey=zero").Funcs(functions).Funcs(t.functions(nil)).
 		Parse(text)
@@ -59,7 +75,7 @@ func ReadTemplate(name, port string) (*Template, error) {
 // validate renders an example, and returns errors that do not depend on the services, such as an unknown
 // field. Errors of functions may depend on them.
 func (t *Template) validate() error {
-	port := cmp.Or(t.port, "http")
+	port := cmp.Or(t.Port, "http")
 	example := NewService(&discovery.Service{Job: "web/prod/shop", Ports: []string{port},
 		Instances: []discovery.Instance{
 			{
@@ -69,11 +85,11 @@ func (t *Template) validate() error {
 				Ports:   map[string]uint32{port: 31000},
 				ReadyAt: time.Unix(1, 0),
 			},
-		}}, t.port, 1)
+		}}, t.Port, 1)
 	offline := &Template{
 		t:     t.t,
-		port:  t.port,
-		hosts: &hosts{lookUp: func(host string) (string, error) { return host, nil }, last: map[string]string{}},
+		Port:  t.Port,
+		Hosts: &Hosts{Resolve: func(host string) (string, error) { return host, nil }, last: map[string]string{}},
 	}
 	_, _, err := offline.Render([]Service{example})
 	if err != nil && strings.Contains(err.Error(), "error calling ") {
@@ -84,16 +100,16 @@ func (t *Template) validate() error {
 
 // Render renders services. omitted names the hosts whose instances are missing because their names do not resolve.
 func (t *Template) Render(services []Service) (text []byte, omitted string, err error) {
-	return t.render(services, t.hosts.lookupFor(services))
+	return t.RenderWith(services, t.LookupFor(services))
 }
 
-// render is like Render, with a lookup that covers the hosts of services.
-func (t *Template) render(services []Service, lookup lazyLookup) (text []byte, omitted string, err error) {
+// RenderWith is like Render, with a lookup that covers the hosts of services.
+func (t *Template) RenderWith(services []Service, lookup Lookup) (text []byte, omitted string, err error) {
 	run, err := t.t.Clone()
 	if err != nil {
 		return nil, "", fmt.Errorf("render the template: %w", err)
 	}
-	r := &resolver{hosts: t.hosts, lookUpAll: lookup, names: hostNames(services)}
+	r := &resolver{Hosts: t.Hosts, lookUpAll: lookup, names: hostNames(services)}
 	run.Funcs(t.functions(r))
 	var b bytes.Buffer
 	if err := run.Execute(&b, struct{ Services []Service }{services}); err != nil {
@@ -118,7 +134,7 @@ func (t *Template) functions(r *resolver) template.FuncMap {
 		"ip":       r.address,
 		"resolved": r.resolved,
 		"prometheus": func(services []Service) (string, error) {
-			text, err := discovery.Prometheus(sources(services), t.port)
+			text, err := discovery.Prometheus(sources(services), t.Port)
 			return string(text), err
 		},
 		"traefik": func(services []Service) (string, error) {
@@ -126,7 +142,7 @@ func (t *Template) functions(r *resolver) template.FuncMap {
 			if err != nil {
 				return "", err
 			}
-			text, err := discovery.Traefik(found, t.port)
+			text, err := discovery.Traefik(found, t.Port)
 			return string(text), err
 		},
 	}
@@ -148,9 +164,9 @@ func onlyPort(services []Service) (*Port, error) {
 		for j := range services[i].Ports {
 			p := &services[i].Ports[j]
 			switch {
-			case only == nil, only.removedAt != 0 && (p.removedAt == 0 || p.removedAt > only.removedAt):
+			case only == nil, only.RemovedAt != 0 && (p.RemovedAt == 0 || p.RemovedAt > only.RemovedAt):
 				only = p
-			case p.removedAt == 0:
+			case p.RemovedAt == 0:
 				return nil, fmt.Errorf("this format has one port in a file, and there are %s and %s: "+
 					"choose one with --port, or have a file for each with --file '%s'",
 					only.Key, p.Key, "…/{team}_{stage}_{name}_{port}.json")

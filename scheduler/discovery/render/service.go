@@ -1,8 +1,9 @@
-package endpoints
+package render
 
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api"
@@ -31,7 +32,7 @@ type Port struct {
 	Backend string
 	Servers []Server // by instance, then task
 
-	removedAt int64 // Unix time; 0 while the port exists
+	RemovedAt int64 // Unix time; 0 while the port exists
 }
 
 // Server is one instance's port.
@@ -51,13 +52,14 @@ func NewService(svc *discovery.Service, port string, index uint64) Service {
 	s.Team, s.Stage, s.Name, _ = api.ParseJobKey(s.Job)
 	for _, name := range svc.PortNames() {
 		if port == "" || port == name {
-			s.Ports = append(s.Ports, s.port(name))
+			s.Ports = append(s.Ports, s.Port(name))
 		}
 	}
 	return s
 }
 
-func (s *Service) port(name string) Port {
+// Port returns a port, which the service need not have.
+func (s *Service) Port(name string) Port {
 	p := Port{Name: name, Key: s.Job + "/" + name, Backend: discovery.Backend(s.Job, name)}
 	for _, e := range s.Endpoints {
 		port, ok := e.Ports[name]
@@ -87,4 +89,23 @@ func FilterByPort(all []api.Endpoint, port string) []api.Endpoint {
 		}
 	}
 	return filtered
+}
+
+// ByPort returns one service for each port.
+func (s *Service) ByPort() []Service {
+	variants := make([]Service, len(s.Ports))
+	for i, p := range s.Ports {
+		variants[i] = *s
+		variants[i].Ports = []Port{p}
+		svc := *s.source
+		svc.Ports, svc.Instances = []string{p.Name}, slices.Clone(svc.Instances)
+		for j, instance := range svc.Instances {
+			svc.Instances[j].Ports = nil
+			if number, ok := instance.Ports[p.Name]; ok {
+				svc.Instances[j].Ports = map[string]uint32{p.Name: number}
+			}
+		}
+		variants[i].source = &svc
+	}
+	return variants
 }

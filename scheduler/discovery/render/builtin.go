@@ -1,19 +1,14 @@
-package endpoints
+package render
 
-import (
-	"maps"
-	"slices"
-)
-
-// generatedHeader is the first line of files in formats that allow comments. It must not change: the writer
+// Header is the first line of files in formats that allow comments. It must not change: the command line
 // recognizes the files of earlier releases by it.
-const generatedHeader = "# Kept current by perigee endpoints: what is changed here is lost."
+const Header = "# Kept current by perigee endpoints: what is changed here is lost."
 
 // builtIn maps names to templates. Their output is always accepted by the program that reads it, even if
 // that program refuses to start with an empty server list or a host name that does not resolve.
 var builtIn = map[string]string{
 	// Complete backends, to load with another -f on HAProxy's command line.
-	"haproxy-servers": generatedHeader + `
+	"haproxy-servers": Header + `
 {{- range .Services}}{{range .Ports}}
 
 backend {{.Backend}}
@@ -23,7 +18,7 @@ backend {{.Backend}}
 {{- end}}{{end}}
 `,
 	// The number of servers for each port, and each server by its index.
-	"haproxy-map": generatedHeader + `
+	"haproxy-map": Header + `
 {{- range .Services}}{{range .Ports}}{{$key := .Key}}{{$servers := resolved .Servers}}
 {{$key}} {{len $servers}}
 {{- range $i, $s := $servers}}
@@ -32,7 +27,7 @@ backend {{.Backend}}
 {{- end}}{{end}}
 `,
 	// For an include in nginx's http section. Upstreams must not be empty.
-	"nginx": generatedHeader + `
+	"nginx": Header + `
 {{- range .Services}}{{range .Ports}}
 
 upstream {{.Backend}} {
@@ -61,6 +56,3 @@ upstream {{.Backend}} {
 	"prometheus": `{{prometheus .Services}}`, // for file_sd_configs
 	"traefik":    `{{traefik .Services}}`,    // for its file provider
 }
-
-// BuiltIn returns the names of the built-in templates.
-func BuiltIn() []string { return slices.Sorted(maps.Keys(builtIn)) }

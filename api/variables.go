@@ -1,0 +1,138 @@
+package api
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
+)
+
+// Variables are the values that a job file was given for its variables, by name. A list is a JSON array.
+type Variables map[string]string
+
+// MaxVariables limits the Size of the variables in one request, so that its record fits into a journal entry.
+const MaxVariables = 24 << 10
+
+// Size returns the bytes that the variables take when they are stored.
+func (v Variables) Size() (n int) {
+	const entryOverhead = 10
+	for name, value := range v {
+		n += len(name) + len(value) + entryOverhead
+	}
+	return n
+}
+
+// DeployVariables are the stored variables of a deploy.
+type DeployVariables struct {
+	// Values that its job file was given, by name. Defaults of the file are not among them. A list is a JSON array.
+	Values Variables `json:"values"`
+	// Names of the values that are masked, because the caller may not deploy the job.
+	Masked []string `json:"masked,omitempty"`
+}
+
+// ShownVariables returns the deploy's variables for a screen, on which secrets are masked even for deployers.
+func (d Deploy) ShownVariables() Variables {
+	if d.Variables == nil {
+		return nil
+	}
+	shown := Variables{}
+	for name, value := range d.Variables.Values {
+		shown[name] = secret.MaskValue(name, value)
+	}
+	return shown
+}
+
+// JobVariables are the variables with which a job runs.
+type JobVariables struct {
+	// Number of the deploy that runs successfully: the last that has succeeded, unless a rollback leaves it. It is
+	// absent if there is none.
+	Deploy uint32 `json:"deploy,omitempty"`
+	// Variables of that deploy; absent if it has stored none.
+	Successful *DeployVariables `json:"successful,omitempty"`
+	// Variables of the deploy that was requested last, even if it waits in a group; absent if it has stored none.
+	Requested *DeployVariables `json:"requested,omitempty"`
+	// True while that deploy has not ended.
+	Deploying bool `json:"deploying,omitempty"`
+}
+
+// ShownWith returns the variables as somebody may see them who gets shown in place of the spec that they have made. A
+// value is masked like one of env, and also if it is in any of the spec's masked parts.
+func (v Variables) ShownWith(spec, shown *Spec) *DeployVariables {
+	out := &DeployVariables{Values: Variables{}}
+	whole, _ := json.Marshal(spec) // both have been decoded from JSON
+	visible, _ := json.Marshal(shown)
+	isHidden := func(text string) bool {
+		quoted, _ := json.Marshal(text)
+		inJSON := quoted[1 : len(quoted)-1]
+		return text != "" && bytes.Count(visible, inJSON) < bytes.Count(whole, inJSON)
+	}
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		value := secret.MaskValue(name, v[name])
+		var items []string
+		_ = json.Unmarshal([]byte(v[name]), &items) // if it is a list
+		if value == v[name] && slices.ContainsFunc(append(items, v[name]), isHidden) {
+			value = secret.Hidden
+		}
+		out.Values[name] = value
+		if value != v[name] {
+			out.Masked = append(out.Masked, name)
+		}
+	}
+	return out
+}
+
+// VariableName is the regular expression for the name of a job file's variable.
+const VariableName = `^[a-z][a-z0-9_]{0,62}$`
+
+var (
+	variableName = lazyregexp.New(VariableName)
+	fleetID      = lazyregexp.New(`^[A-Za-z0-9_.-]{1,64}$`)
+)
+
+// ValidateOrigin returns an Invalid that lists the problems of the request's fields variables and fleet, or nil.
+func (r *DeployRequest) ValidateOrigin() error {
+	var p problems
+	p.checkVariables("variables", r.Variables)
+	return p.finishOrigin(r.Variables.Size(), r.Fleet)
+}
+
+// ValidateOrigin is like that of DeployRequest.
+func (r *DeployGroupRequest) ValidateOrigin() error {
+	var p problems
+	size := 0
+	for _, job := range slices.Sorted(maps.Keys(r.Variables)) {
+		at := strict.Join("variables", strict.Shorten(job))
+		if !slices.ContainsFunc(r.Specs, func(s Spec) bool { return s.Job == job }) {
+			p.add(at, nil, "is for a job that is not in specs")
+		}
+		p.checkVariables(at, r.Variables[job])
+		size += r.Variables[job].Size()
+	}
+	return p.finishOrigin(size, r.Fleet)
+}
+
+func (p *problems) checkVariables(at string, v Variables) {
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		if !variableName().MatchString(name) {
+			p.add(at, strict.Shorten(name), "%q is not a variable name: it must be a lower-case letter, then up to 62 "+
+				"lower-case letters, digits and _", strict.Shorten(name))
+		}
+	}
+}
+
+func (p *problems) finishOrigin(variablesSize int, fleet string) error {
+	if variablesSize > MaxVariables {
+		p.add("variables", nil, "have %d bytes, and at most %d are allowed: leave them out", variablesSize, MaxVariables)
+	}
+	if fleet != "" && !fleetID().MatchString(fleet) {
+		p.add("fleet", strict.Shorten(fleet), "must be up to 64 letters, digits, _, . and -")
+	}
+	if len(*p) > 0 {
+		return Invalid(*p)
+	}
+	return nil
+}
