@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,15 +57,53 @@ func (t *task) writeFile(name string) error {
 	if err != nil {
 		return err
 	}
-	content := rootfs.ApplyNames(name, file.Render(t.templateValues(t.secretsDir)), spec, t.container.address)
-	f := rootfs.File{Content: content, Mode: file.Perm(), Owner: owner, DirOwner: t.user}
-	switch {
-	case t.secretsDir != "" && strings.HasPrefix(name+"/", secretsLink+"/"):
+	f := rootfs.File{Mode: file.Perm(), Owner: owner, DirOwner: t.user}
+	if t.secretsDir != "" && strings.HasPrefix(name+"/", secretsLink+"/") {
 		return errors.New(secretsLink + " has the task's secret files: choose another path")
-	case !filepath.IsAbs(name) || t.definition.Image == nil:
+	}
+	if file.Endpoints != nil {
+		return t.writeEndpointFile(name, f)
+	}
+	f.Content = rootfs.ApplyNames(name, file.Render(t.templateValues(t.secretsDir)), spec, t.container.address)
+	if !t.isImagePath(name) {
 		return f.Write(t.root, name)
 	}
 	return t.writeImageFile(name, f)
+}
+
+func (t *task) isImagePath(name string) bool {
+	return filepath.IsAbs(name) && t.definition.Image != nil
+}
+
+// writeEndpointFile writes a file with its first endpoints, and prepares to replace it.
+func (t *task) writeEndpointFile(name string, f rootfs.File) (err error) {
+	file := t.endpointFiles.byPath[name]
+	f.Content = file.takeContent()
+	if !t.isImagePath(name) {
+		if err := f.Write(t.root, name); err != nil {
+			return err
+		}
+		file.place, err = f.KeepReplaceable(t.root, name)
+		return err
+	}
+	if err := t.writeImageFile(name, f); err != nil {
+		return err
+	}
+	path := t.imageFiles[name]
+	if isMounted, err := rootfs.IsMountPoint(path); err != nil || isMounted {
+		return cmp.Or(err, errors.New("it is a mount of the container, which cannot be replaced: choose another path"))
+	}
+	if t.definition.Spec.ReadOnlyRoot {
+		file.place, err = f.KeepReplaceableInReadOnly(path)
+		return err
+	}
+	root, err := os.OpenRoot("/")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	file.place, err = f.KeepReplaceable(root, path[1:])
+	return err
 }
 
 func (t *task) writeImageFile(name string, f rootfs.File) error {

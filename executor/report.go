@@ -141,6 +141,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 		r.SecretsProblem = strings.Join(t.blockedSecrets, "; ")
+		r.FilesProblem = t.filesProblem
 		r.AnswersPings = t.definition.Run == ""
 		if t.isInstance() { // the scheduler may have dropped the first request as stale
 			r.Expires = t.replaceReason

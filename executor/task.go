@@ -59,6 +59,7 @@ type task struct {
 	outcome     *earlyOutcome // nil until it is known
 
 	blockedSecrets []string // see reportBlockedSecrets
+	filesProblem   string   // see reportFilesProblem
 	replaceReason  string   // see requestReplacement
 
 	memoryUsage, reportedMemory memoryUsage // now, and in the last update
@@ -87,6 +88,8 @@ type task struct {
 	nameFiles    map[string][]byte // see rootfs.ReadNameFiles
 	scratchPaths []string          // where scratch volumes and VOLUMEs are mounted in the image
 	imageFiles   map[string]string // resolved paths of the job's files in the image, by name
+
+	endpointFiles *endpointFiles // nil if it has none
 
 	volumes    []persistentVolume
 	lostVolume string // see api.Report
@@ -190,12 +193,17 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	if err := t.fetchSecrets(ctx); err != nil { // may wait, which does not count toward the task's timeout
 		return t.errorOutcome(ctx, err)
 	}
+	defer t.closeEndpointFiles()
+	if err := t.followEndpoints(ctx); err != nil { // likewise
+		return t.errorOutcome(ctx, err)
+	}
 	ctx, cancel := t.withTimeout(ctx)
 	defer cancel()
 	t.beginPart(api.StartupFetch)
 	if err := t.provision(ctx); err != nil {
 		return t.errorOutcome(ctx, err)
 	}
+	t.keepEndpointFilesCurrent()
 	t.serveFiles()
 	t.beginPart(api.StartupSetup)
 	var err error
@@ -358,6 +366,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
+	t.endpointFiles.withdrawReloads()
 	p, err := t.startMain(main)
 	if err != nil {
 		return t.errorOutcome(ctx, err)
@@ -373,6 +382,9 @@ func (t *task) runMain(ctx context.Context) outcome {
 	t.releaseIdleMemory()
 	var checks sync.WaitGroup
 	checks.Go(func() { mainChecks.run(ctx, p, fail) })
+	if t.endpointFiles != nil {
+		checks.Go(func() { t.runReloads(ctx, beside(main, p), p) })
+	}
 	if len(t.volumes) > 0 {
 		checks.Go(func() { t.watchVolumes(ctx) })
 	}

@@ -49,33 +49,43 @@ func NewClient(trust *Trust) *http.Client {
 // Post sends request as JSON to the scheduler at url and decodes the response. All errors except a Rejection are
 // retryable.
 func Post(ctx context.Context, client *http.Client, url, path string, request, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	body, err := Open(ctx, client, url, path, request)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if err := json.NewDecoder(body).Decode(response); err != nil {
+		return fmt.Errorf("read the response of the scheduler at %s: %w", url, err)
+	}
+	return nil
+}
+
+// Open is like Post, but returns the body of the response, which lasts until ctx ends. The caller must close it.
+func Open(ctx context.Context, client *http.Client, url, path string, request any) (io.ReadCloser, error) {
 	if url == "" {
-		return errors.New("the agent does not know the address of a scheduler")
+		return nil, errors.New("the agent does not know the address of a scheduler")
 	}
 	body, err := json.Marshal(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(url, "/")+path,
 		bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("the scheduler at %s cannot be reached: %w", url, StripURL(err))
+		return nil, fmt.Errorf("the scheduler at %s cannot be reached: %w", url, StripURL(err))
 	}
-	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return responseError(url, resp)
+		defer resp.Body.Close()
+		return nil, responseError(url, resp)
 	}
-	if err := json.NewDecoder(resp.Body).Decode(response); err != nil {
-		return fmt.Errorf("read the response of the scheduler at %s: %w", url, err)
-	}
-	return nil
+	return resp.Body, nil
 }
 
 // responseError converts an error response to a NotReadyError, a Rejection, or a plain retryable error.

@@ -125,6 +125,7 @@ func (p *Process) signalProgram(pid int, procs []procStat) (recipients []int, ha
 
 // signalHandling describes how a process would react to a signal.
 type signalHandling struct {
+	name     string // of its program
 	isShell  bool
 	isScript bool // it is a shell that runs a file, not a command line
 	catches  bool // it has a handler
@@ -141,6 +142,7 @@ func readSignalHandling(pid int, s syscall.Signal) signalHandling {
 	inMask := func(name string) bool { return isInMask(status, name, s) }
 	isShell := slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "zsh"}, path.Base(args[0]))
 	return signalHandling{
+		name:     path.Base(args[0]),
 		isShell:  isShell,
 		isScript: isShell && len(args) > 1 && args[1] != "-c",
 		catches:  inMask("SigCgt"),

@@ -1,0 +1,163 @@
+package executor_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// endpointServer is a fake scheduler that streams the file peers.
+type endpointServer struct {
+	*httptest.Server
+	updates chan api.EndpointFileUpdate
+}
+
+func newEndpointServer(t testing.TB) *endpointServer {
+	s := &endpointServer{updates: make(chan api.EndpointFileUpdate, 1000)}
+	s.Server = httptest.NewServer(s)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func (s *endpointServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var q api.EndpointFilesRequest
+	if json.NewDecoder(r.Body).Decode(&q) != nil || q.Key != api.EndpointFilesKey("exec key") {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
+	for http.NewResponseController(w).Flush() == nil {
+		select {
+		case u := <-s.updates:
+			if u.Path == "" {
+				return
+			}
+			_ = json.NewEncoder(w).Encode(u)
+		case <-r.Context().Done():
+			return
+		}
+	}
+}
+
+func (s *endpointServer) send(content string) {
+	s.updates <- api.EndpointFileUpdate{Path: "peers", Content: content}
+}
+
+func (s *endpointServer) disconnect() { s.updates <- api.EndpointFileUpdate{} }
+
+// withPeers returns a service with the file peers, which is healthy once its command has created the file up.
+func withPeers(command string, reload *api.Reload) *api.Definition {
+	d := definition(command)
+	d.ExecKey = "exec key"
+	d.Spec.Files = map[string]api.ConfigFile{"peers": {OnChange: reload,
+		Endpoints: &api.FileEndpoints{Service: "web/devel/db", Port: "sql", Line: "$(HOST)"}}}
+	d.Spec.Health = &api.Health{Command: &api.CommandCheck{Command: "test -e up"}, Interval: api.Duration(1e8)}
+	return d
+}
+
+func (r *run) awaitFile(name, want string) {
+	r.t.Helper()
+	r.eventually(fmt.Sprintf("%q in %s", want, name), func() bool { return r.file(name) == want })
+}
+
+func TestEndpointFiles_AreReplacedAndSignalled(t *testing.T) {
+	t.Parallel()
+	s := newEndpointServer(t)
+	d := withPeers(`trap 'cat peers >> seen' HUP; cat peers > seen; touch up; while :; do sleep 1000 & wait; done`,
+		&api.Reload{Signal: "SIGHUP"})
+	r := start(t, d, withSchedulers(s.URL))
+	s.send("a\n")
+	r.awaitHealth(true)
+	require.Equal(t, "a\n", r.file("seen"))
+	opened, err := os.Open(filepath.Join(r.sandbox, "peers"))
+	require.NoError(t, err)
+	defer opened.Close()
+
+	s.send("b\n")
+	r.awaitFile("seen", "a\nb\n")
+	old := make([]byte, 2)
+	_, err = opened.Read(old)
+	require.NoError(t, err)
+	require.Equal(t, "a\n", string(old), "a reader keeps the whole old content")
+
+	s.disconnect()
+	s.send("b\n") // from the next leader, and no change
+	s.updates <- api.EndpointFileUpdate{Path: "peers", Problem: "too large"}
+	r.awaitMatch("the problem", func(s status) bool { return strings.Contains(s.report.FilesProblem, "too large") })
+	require.Equal(t, "b\n", r.file("peers"))
+	s.send("")
+	s.send("c\n")
+	r.awaitFile("seen", "a\nb\nc\n")
+}
+
+func TestEndpointFiles_CoalesceChangesAndRetryTheCommand(t *testing.T) {
+	t.Parallel()
+	s := newEndpointServer(t)
+	reload := &api.Reload{Command: "test -e failed || { touch failed; exit 1; }; cat peers >> seen"}
+	r := start(t, withPeers("touch up; exec sleep 1000", reload), withSchedulers(s.URL))
+	s.send("")
+	r.awaitHealth(true)
+	const changes = 200
+	for i := range changes {
+		s.send(fmt.Sprintln(i + 1))
+	}
+	r.eventually("the last change", func() bool { return strings.HasSuffix(r.file("seen"), fmt.Sprintln(changes)) })
+	require.Less(t, strings.Count(r.file("seen"), "\n"), changes/10)
+}
+
+func TestEndpointFiles_DoNotSignalAProcessThatWouldDie(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"exec sleep 1000", "sleep 1000; true", `exec bash -c "trap true EXIT; sleep 1000"`} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			s := newEndpointServer(t)
+			r := start(t, withPeers("touch up; "+command, &api.Reload{Signal: "SIGHUP"}), withSchedulers(s.URL))
+			s.send("a\n")
+			r.awaitHealth(true)
+			s.send("b\n")
+			r.eventually("the refusal", func() bool { return contains(r.stderr.String(), "does not handle SIGHUP") })
+			require.Equal(t, "b\n", r.file("peers"))
+			r.agent.kill("task-1", -1)
+			r.await("KILLED")
+		})
+	}
+}
+
+func TestEndpointFiles_DelayTheStartUntilASchedulerResponds(t *testing.T) {
+	t.Parallel()
+	s := newEndpointServer(t)
+	d := withPeers("touch up", nil)
+	d.ExecKey = "another key"
+	r := start(t, d, withSchedulers(s.URL))
+	update := r.awaitMatch("the reason", func(s status) bool { return s.Message != "" })
+	require.Contains(t, update.Message, "waits for its endpoints")
+	r.agent.kill("task-1", -1)
+	r.await("KILLED")
+	require.NoFileExists(t, filepath.Join(r.sandbox, "up"))
+}
+
+// BenchmarkExecutor_MemoryWithEndpoints reports the resident memory after changes of a file with 1,000 endpoints.
+func BenchmarkExecutor_MemoryWithEndpoints(b *testing.B) {
+	s := newEndpointServer(b)
+	r := start(b, withPeers("touch up; exec sleep 1000", nil), withSchedulers(s.URL), option{plain: true})
+	var resident []float64
+	for i := 0; b.Loop(); i++ {
+		content := strings.Repeat(fmt.Sprintf("server agent-%d.example.com:31000;\n", i), 1000)
+		s.send(content)
+		r.awaitFile("peers", content)
+		resident = append(resident, float64(r.statusKB("VmRSS"))*1024/1e6)
+	}
+	slices.Sort(resident)
+	b.ReportMetric(resident[len(resident)/2], "MB-resident")
+	b.ReportMetric(slices.Max(resident), "MB-resident-max")
+	b.ReportMetric(0, "ns/op")
+}
