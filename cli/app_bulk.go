@@ -39,14 +39,21 @@ exit status is then that of the failures, or 1 if they differ.`
 // bulkChange applies a command to several jobs.
 type bulkChange struct {
 	verb    string // starts the question: "Pause"
+	effect  string // ends it: " to 3 instances each"
 	yes     bool
 	timeout time.Duration // for all jobs together; 0 for none
+	// needsYes means that even a script that names each job has to confirm, as it does for a single one.
+	needsYes bool
 	// skip returns why a pattern leaves out a job, or "".
 	skip func(*api.Job) string
 	// allowsNone means that the command has reached its goal if all jobs are left out.
 	allowsNone bool
 	// check rejects the whole command because of one job. It may be nil.
 	check func(*api.Job) error
+	// prepare reads what the command needs of the selected jobs, and returns those that it changes. It may be nil.
+	prepare func(context.Context, []api.Job) ([]api.Job, error)
+	// list shows the jobs before the question; by default as in `job list`.
+	list  func(*output, []api.Job)
 	apply func(context.Context, *output, *api.Job, client.WriteOptions) error
 }
 
@@ -76,15 +83,18 @@ func (b bulkChange) run(cmd *cobra.Command, a *app, c *client.Client, args []str
 			"no matching job is left to %s", strings.ToLower(b.verb))}
 	}
 	scriptNamesEachJob := !a.canAsk() && !slices.ContainsFunc(args, jobpattern.Begins)
-	b.yes = b.yes || scriptNamesEachJob
+	b.yes = b.yes || scriptNamesEachJob && !b.needsYes
 	listing := *a.output
 	if !b.yes { // it belongs to the question, also if the output is redirected
 		listing.Out, listing.format = a.Err, ""
 	}
-	if !listing.isJSON() {
-		printJobs(&listing, jobs)
+	if b.list == nil {
+		b.list = printJobs
 	}
-	if err := a.confirm(b.yes, b.verb+" "+english.Count(len(jobs), "job")+"?"); err != nil {
+	if !listing.isJSON() {
+		b.list(&listing, jobs)
+	}
+	if err := a.confirm(b.yes, b.verb+" "+english.Count(len(jobs), "job")+b.effect+"?"); err != nil {
 		return err
 	}
 	ctx, cancel := await.WithTimeout(ctx, b.timeout)
@@ -104,41 +114,37 @@ func onlyWorkflows(skip func(*api.Job) string) func(*api.Job) string {
 
 // selectJobs returns each job of the arguments once, by name.
 func (b bulkChange) selectJobs(ctx context.Context, o *output, c *client.Client, args []string) ([]api.Job, error) {
-	jobs, err := namedJobs(ctx, c, slices.DeleteFunc(slices.Clone(args), jobpattern.Begins), client.JobFilter{})
+	jobs, err := jobsOf(ctx, c, args)
 	if err != nil {
 		return nil, err
 	}
 	var skipped []string
-	for _, pattern := range args {
-		if !jobpattern.Begins(pattern) {
-			continue
+	jobs = slices.DeleteFunc(jobs, func(j api.Job) bool {
+		reason := b.skip(&j)
+		isSkipped := reason != "" && !slices.Contains(args, j.Job)
+		if isSkipped {
+			skipped = append(skipped, j.Job+" ("+reason+")")
 		}
-		matches, err := matchingJobs(ctx, c, pattern)
-		if err != nil {
-			return nil, err
-		}
-		for _, j := range matches {
-			if reason := b.skip(&j); reason != "" {
-				skipped = append(skipped, j.Job+" ("+reason+")")
-			} else {
-				jobs = append(jobs, j)
-			}
-		}
-	}
-	if len(skipped) > 0 {
-		o.notice("left out: %s", english.List(skipped, maxJobsNamed))
-	}
+		return isSkipped
+	})
+	noteLeftOut(o, skipped)
 	slices.SortFunc(jobs, func(x, y api.Job) int { return strings.Compare(x.Job, y.Job) })
-	jobs = slices.CompactFunc(jobs, func(x, y api.Job) bool { return x.Job == y.Job })
-	if b.check == nil {
-		return jobs, nil
-	}
-	for i := range jobs {
+	for i := 0; i < len(jobs) && b.check != nil; i++ {
 		if err := b.check(&jobs[i]); err != nil {
 			return nil, err
 		}
 	}
+	if b.prepare != nil {
+		return b.prepare(ctx, jobs)
+	}
 	return jobs, nil
+}
+
+// noteLeftOut names the jobs that a command leaves out, each with its reason.
+func noteLeftOut(o *output, jobs []string) {
+	if len(jobs) > 0 {
+		o.notice("left out: %s", english.List(jobs, maxJobsNamed))
+	}
 }
 
 // applyAll changes the jobs, and prints the text of each when it is done.
@@ -221,4 +227,26 @@ func reportBulkResults(o *output, results []bulkResult) error {
 	}
 	return &exit.Error{Code: combinedExitCode(errs), Err: fmt.Errorf("the command did not succeed for %d of %s: %s",
 		len(errs), english.Count(len(results), "job"), english.List(failed, maxJobsNamed))}
+}
+
+// awaitQuietly is awaitDeploy for one of several jobs: it prints only the outcome.
+func awaitQuietly(
+	ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, wanted ...api.DeployState,
+) error {
+	if _, err := c.Await(ctx, w.Outcome, nil); err != nil {
+		return err
+	}
+	var end *api.Deploy
+	err := c.Outlast(ctx, func() (err error) {
+		end, err = c.Deploy(ctx, w.Job, w.Number)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	end.Spec = nil
+	if err := o.show(end, nil); err != nil {
+		return err
+	}
+	return reportDeployOutcome(ctx, o, c, end, false, wanted...)
 }

@@ -18,7 +18,8 @@ type fileFlags struct {
 	stage     string
 	set       []string
 	files     []string
-	flagPaths []string // job files given by flag, as in other tools
+	flagPaths []string    // job files given by flag, as in other tools
+	recall    recallFlags // only for commands that talk to a scheduler
 }
 
 func (f *fileFlags) add(c *cobra.Command) {
@@ -77,7 +78,16 @@ func readManifest(o *output, paths []string, options config.Options) (*config.Ma
 
 // readSelection reads files and directories. With names, it keeps only those jobs and the pools that they use.
 func (f *fileFlags) readSelection(ctx context.Context, a *app, paths, names []string) (*config.Manifest, error) {
-	m, err := readManifest(a.output, paths, f.options(a.In))
+	options := f.options(a.In)
+	if err := f.recall.applyTo(ctx, a, &options); err != nil {
+		return nil, err
+	}
+	if options.Recall != nil && len(names) > 0 {
+		options.Only = func(job string) bool {
+			return slices.ContainsFunc(names, func(name string) bool { return isNamed(job, name) })
+		}
+	}
+	m, err := readManifest(a.output, paths, options)
 	for _, path := range paths {
 		if warning := scaffold.Outdated(ctx, path); warning != "" {
 			a.warn(warning)
@@ -86,6 +96,8 @@ func (f *fileFlags) readSelection(ctx context.Context, a *app, paths, names []st
 	switch {
 	case err != nil:
 		return nil, err
+	case len(m.Jobs) == 0 && options.Only != nil:
+		return nil, exit.Usagef("--only %s: the file has no such job", names[0])
 	case len(m.Jobs)+len(m.Pools) == 0:
 		return nil, exit.Usagef("%s has no job or pool in stage %q", strings.Join(paths, ", "), f.stage)
 	case len(names) == 0:

@@ -10,7 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
-	"github.com/perigee-sched/perigee/cli/jobpattern"
 )
 
 // target is what a command acts on: a task, a job, or an instance or run of a job.
@@ -112,7 +111,7 @@ func wholeJobError(ctx context.Context, c *client.Client, job, serviceAdvice, ru
 
 // requireJob returns an error if no job has a name, unless that is a pattern.
 func requireJob(ctx context.Context, c *client.Client, name string) error {
-	if jobpattern.Is(name) || checkJob(name) != nil {
+	if api.IsJobPattern(name) || checkJob(name) != nil {
 		return nil
 	}
 	_, err := c.Job(ctx, name)

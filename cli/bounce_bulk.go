@@ -20,7 +20,7 @@ func bulkBounce(c *client.Client, r api.BounceRequest, f waitFlags, yes bool) bu
 				return followStarted(ctx, o, c, w, f)
 			}
 			o.warn(w.Warnings...)
-			return awaitBounce(ctx, o, c, w)
+			return awaitQuietly(ctx, o, c, w, api.DeploySucceeded)
 		}}
 }
 
@@ -32,23 +32,4 @@ func whyNotBounce(j *api.Job) string {
 		return j.State
 	}
 	return ""
-}
-
-func awaitBounce(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy) error {
-	if _, err := c.Await(ctx, w.Outcome, nil); err != nil {
-		return err
-	}
-	var end *api.Deploy
-	err := c.Outlast(ctx, func() (err error) {
-		end, err = c.Deploy(ctx, w.Job, w.Number)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	end.Spec = nil
-	if err := o.show(end, nil); err != nil {
-		return err
-	}
-	return reportDeployOutcome(ctx, o, c, end, false, api.DeploySucceeded)
 }

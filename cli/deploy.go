@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/recall"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -35,6 +36,8 @@ type deployFlags struct {
 	// keepsOtherProjects is set by an import, whose user has not seen the names of the jobs.
 	keepsOtherProjects bool
 	unchecked          bool
+	// fleet is the ID that the deploys of independent share.
+	fleet string
 }
 
 // noteFlags are the notes that are stored with a deploy.
@@ -96,13 +99,16 @@ Exit status: 0 succeeded, 10 failed, 11 rolled back, 12 cancelled, 13 superseded
 Ctrl-C stops watching, not the deploy.`,
 		Example: `  perigee deploy checkout.yaml --stage prod --set githash=9f86d08 --message 'build 811'
   perigee deploy checkout.yaml --stage prod --set githash=9f86d08 --yes --timeout 30m --idempotency-key build-811
-  perigee deploy workers/ --independent --stage prod --set githash=9f86d08`,
+  perigee deploy workers/ --independent --stage prod --set githash=9f86d08
+  perigee deploy workers/ --independent --stage prod --keep-variables
+  perigee deploy checkout.yaml --stage prod --variables-from devel`,
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return deployFiles(cmd.Context(), a, f.file.paths(args), f)
 		},
 	}
 	f.file.add(c)
+	f.file.recall.add(c)
 	namesVar(c, &f.only, "only", "deploy only this job of the file, as NAME or team/stage/name; may be repeated")
 	c.Flags().BoolVar(&f.independent, "independent", false,
 		"deploy each file on its own, several at a time; a failure rolls back only its file")
@@ -164,6 +170,9 @@ func groupTooLarge(subject string, jobs int, advice string) error {
 // deployTogether deploys all jobs with one request.
 func (d *submission) deployTogether(ctx context.Context, a *app) error {
 	c, m, f, jobs := d.client, d.manifest, d.flags, d.manifest.Jobs
+	if err := f.checkKept(jobs); err != nil {
+		return err
+	}
 	if err := a.readChecksums(ctx, jobs); err != nil {
 		return err
 	}
@@ -189,6 +198,7 @@ func (d *submission) deployTogether(ctx context.Context, a *app) error {
 	defer cancel()
 	d.pools = pools
 	d.basedOn = revisionsOf(shown)
+	f.file.recall.source.BaseOn(d.basedOn, jobs)
 	if len(shown) == 0 {
 		d.planWarnings, err = fetchPlanWarnings(ctx, c, m, f.wait.timeout/2)
 		if err != nil {
@@ -217,7 +227,7 @@ type submission struct {
 
 func (d *submission) deployJob(ctx context.Context) error {
 	o, c, f := d.output, d.client, d.flags
-	r := f.jobRequest(&d.manifest.Jobs[0].Spec, d.notes, d.basedOn)
+	r := f.jobRequest(d.manifest.Jobs[0], d.notes, d.basedOn)
 	r.Pools = config.PoolRequests(d.manifest.Pools)
 	w, err := c.StartDeploy(ctx, r, client.WriteOptions{IdempotencyKey: f.key})
 	if err != nil {
@@ -228,9 +238,10 @@ func (d *submission) deployJob(ctx context.Context) error {
 	return followStarted(ctx, o, c, w, f.wait)
 }
 
-func (f *deployFlags) jobRequest(spec *api.Spec, notes api.DeployNotes, basedOn map[string]uint64) *api.DeployRequest {
-	r := &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: f.replace, Resume: f.resume, Unchecked: f.unchecked}
-	if revision, ok := basedOn[spec.Job]; ok {
+func (f *deployFlags) jobRequest(j config.Job, notes api.DeployNotes, basedOn map[string]uint64) *api.DeployRequest {
+	r := &api.DeployRequest{Spec: &j.Spec, DeployNotes: notes, Replace: f.replace, Resume: f.resume,
+		Unchecked: f.unchecked, Variables: recall.ToStore([]config.Job{j})[j.Spec.Job], Fleet: f.fleet}
+	if revision, ok := basedOn[j.Spec.Job]; ok {
 		r.BasedOn = &revision
 	}
 	return r
@@ -241,6 +252,7 @@ func (f *deployFlags) groupRequest(
 ) *api.DeployGroupRequest {
 	return &api.DeployGroupRequest{
 		Specs: specsOfJobs(jobs), DeployNotes: notes, Replace: f.replace, BasedOn: basedOn, Unchecked: f.unchecked,
+		Variables: recall.ToStore(jobs), Fleet: f.fleet,
 	}
 }
 

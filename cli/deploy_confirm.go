@@ -40,7 +40,7 @@ func (d *submission) confirm(
 			return nil, err
 		}
 		printPoolPlans(a.Err, pools)
-		fmt.Fprint(a.Err, plansText(a.output, shown))
+		fmt.Fprint(a.Err, d.flags.file.recall.recalledText(a.output, d.manifest.Jobs), plansText(a.output, shown))
 	}
 	if n := len(toConfirm); n > 3 {
 		toConfirm = append(toConfirm[:2], fmt.Sprintf("%d more jobs", n-2))

@@ -37,7 +37,9 @@ type fleetFile struct {
 	jobs     []config.Job
 	basedOn  map[string]uint64
 	isNeeded bool // by another file
-	waitsFor atomic.Pointer[string]
+	// replacesVersion is set if it has a new spec for an existing job.
+	replacesVersion bool
+	waitsFor        atomic.Pointer[string]
 	// wasDeployedEarlier is set if the file is skipped, since a job has had its spec and has been changed since.
 	wasDeployedEarlier bool
 
@@ -91,8 +93,9 @@ func deployFleet(ctx context.Context, a *app, d *submission) error {
 		return err
 	}
 	printPoolSettings(a.output, pools)
-	f := &fleetDeploy{output: a.output, client: c, flags: d.flags, notes: d.notes, files: start.files(m)}
+	f := &fleetDeploy{output: a.output, client: c, flags: d.flags, notes: d.notes, files: start.files(m, &d.flags)}
 	f.flags.key = cmp.Or(f.flags.key, rand.Text())
+	f.flags.fleet = fleet.ID(f.flags.key)
 	if d.flags.resume && f.files[0].State == fleet.Unchanged { // the flag is for one job
 		f.files[0].State = fleet.NotStarted
 	}

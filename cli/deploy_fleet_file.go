@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -45,8 +43,7 @@ func (d *fleetDeploy) deployFile(ctx context.Context, f *fleetFile) fleet.State 
 // submit sends the request of a file. It waits for a new leader, and for a restart that is in the way.
 func (d *fleetDeploy) submit(ctx context.Context, f *fleetFile, send func(client.WriteOptions) error) error {
 	// The key has a job and not the path, which depends on the build's working directory.
-	sum := sha256.Sum256([]byte(f.jobs[0].Spec.Job))
-	options := client.WriteOptions{IdempotencyKey: fmt.Sprintf("%s-%x", d.flags.key, sum[:8])}
+	options := client.WriteOptions{IdempotencyKey: fleet.KeyOf(d.flags.key, f.jobs[0].Spec.Job)}
 	for {
 		err := await.OutlastFailover(ctx, d.client, func() error { return send(options) })
 		var p *api.Problem
@@ -97,7 +94,7 @@ func (d *fleetDeploy) await(ctx context.Context, f *fleetFile, job string, o api
 }
 
 func (d *fleetDeploy) deployJob(ctx context.Context, f *fleetFile) (fleet.State, error) {
-	request := d.flags.jobRequest(&f.jobs[0].Spec, d.notes, f.basedOn)
+	request := d.flags.jobRequest(f.jobs[0], d.notes, f.basedOn)
 	var w *api.WrittenDeploy
 	err := d.submit(ctx, f, func(o client.WriteOptions) (err error) {
 		w, err = d.client.StartDeploy(ctx, request, o)

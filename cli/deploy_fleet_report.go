@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/fleet"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
@@ -18,6 +19,7 @@ import (
 type fleetReport struct {
 	Files  []fileReport        `json:"files"`
 	Counts map[fleet.State]int `json:"counts"`
+	Fleet  string              `json:"fleet"`
 }
 
 type fileReport struct {
@@ -31,7 +33,7 @@ type fileReport struct {
 
 // report prints the summary, and returns an error unless every file has succeeded.
 func (d *fleetDeploy) report(ctx context.Context) error {
-	r := fleetReport{Files: []fileReport{}, Counts: map[fleet.State]int{}}
+	r := fleetReport{Files: []fileReport{}, Counts: map[fleet.State]int{}, Fleet: d.flags.fleet}
 	for _, state := range fleet.States {
 		r.Counts[state] = len(d.filesIn(state))
 	}
@@ -105,6 +107,22 @@ func (d *fleetDeploy) printSummary(r fleetReport) {
 		}
 	}
 	d.printf("\n%s: %s.\n", english.Count(len(d.files), "file"), strings.Join(counts, ", "))
+	if pattern := d.changedPattern(); pattern != "" {
+		d.printf("To undo this: perigee rollback '%s' --fleet %s\n", pattern, d.flags.fleet)
+	}
+}
+
+// changedPattern returns a pattern for the jobs that the command may have given a new version, or "".
+func (d *fleetDeploy) changedPattern() string {
+	var jobs []string
+	for _, f := range d.files {
+		for _, j := range f.jobs {
+			if f.replacesVersion && (f.deploy != 0 || f.group != "") {
+				jobs = append(jobs, j.Spec.Job)
+			}
+		}
+	}
+	return jobpattern.Covering(jobs)
 }
 
 // verdict returns the command's error, which says what repeating it would do.

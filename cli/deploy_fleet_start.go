@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"maps"
 	"path"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/fleet"
 	"github.com/perigee-sched/perigee/cli/paging"
+	"github.com/perigee-sched/perigee/cli/recall"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -57,11 +59,7 @@ func (s *fleetStart) readJobs(ctx context.Context, c *client.Client, jobs []conf
 			continue
 		}
 		isRead[prefix] = true
-		filter := client.JobFilter{Team: api.JobKey(j.Spec.Job).Team(), Stage: j.Stage}
-		existing, err := paging.All(func(limit int, cursor string) (*api.Page[api.Job], error) {
-			filter.Limit, filter.Cursor = limit, cursor
-			return c.Jobs(ctx, filter)
-		})
+		existing, err := jobsWithVariables(ctx, c, api.JobKey(j.Spec.Job).Team(), j.Stage)
 		if err != nil {
 			return err
 		}
@@ -118,10 +116,10 @@ func (s *fleetStart) plansOf(jobs []config.Job) (plans []*api.Plan) {
 }
 
 // files returns the files of a manifest, with their dependencies.
-func (s *fleetStart) files(m *config.Manifest) (files []*fleetFile) {
+func (s *fleetStart) files(m *config.Manifest, flags *deployFlags) (files []*fleetFile) {
 	fileOf := map[string]int{}
 	for i, jobs := range m.ByFile() {
-		files = append(files, s.file(jobs))
+		files = append(files, s.file(jobs, flags))
 		for _, j := range jobs {
 			fileOf[j.Spec.Job] = i
 		}
@@ -138,7 +136,7 @@ func (s *fleetStart) files(m *config.Manifest) (files []*fleetFile) {
 	return files
 }
 
-func (s *fleetStart) file(jobs []config.Job) *fleetFile {
+func (s *fleetStart) file(jobs []config.Job, flags *deployFlags) *fleetFile {
 	f := &fleetFile{jobs: jobs, basedOn: map[string]uint64{}}
 	f.State = fleet.Unchanged
 	for _, j := range jobs {
@@ -153,13 +151,33 @@ func (s *fleetStart) file(jobs []config.Job) *fleetFile {
 		}
 		s.addJob(f, planned.plan)
 	}
+	if err := flags.checkKept(jobs); err != nil {
+		f.State, f.err = fleet.Rejected, err
+		return f
+	}
+	flags.file.recall.source.BaseOn(f.basedOn, jobs)
+	if !s.hasStored(recall.ToStore(jobs)) {
+		f.State = fleet.NotStarted // only a request stores them
+	}
 	return f
+}
+
+// hasStored reports whether the deploys of some jobs have these variables.
+func (s *fleetStart) hasStored(byJob map[string]api.Variables) bool {
+	for key, variables := range byJob {
+		job := s.jobs[key]
+		if job == nil || job.Variables.Requested == nil || !maps.Equal(job.Variables.Requested.Values, variables) {
+			return false
+		}
+	}
+	return true
 }
 
 // addJob adds to a file what is known about one of its jobs.
 func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
 	job := s.jobs[p.Job]
 	f.basedOn[p.Job] = startRevision(job, p)
+	f.replacesVersion = f.replacesVersion || p.Action == api.PlanDeploy || p.Action == api.PlanInPlace
 	for _, text := range p.Warnings {
 		f.warnings = append(f.warnings, jobText{p.Job, text})
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
 )
@@ -72,19 +73,36 @@ func latestDeployNumber(ctx context.Context, c *client.Client, job string) (uint
 func deployListCommand(a *app) *cobra.Command {
 	var limit int
 	c := &cobra.Command{
-		Use: "list JOB", Short: "List a job's deploys, newest first", Args: cobra.ExactArgs(1),
+		Use: "list JOB...", Short: "List a job's deploys, newest first", Args: cobra.MinimumNArgs(1),
+		Long: "Lists deploys, newest first. Several names, or patterns such as 'web/prod/*', " +
+			"select several jobs.",
 		ValidArgsFunction: completeJobs(a),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			deploys, err := fetchDeploys(cmd.Context(), c, args[0], limit)
+		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			deploys, err := fetchDeploysOf(cmd.Context(), c, args, limit)
 			if err != nil {
 				return err
 			}
-			return listDeploys(a.output, deploys)
+			return listDeploys(a.output, deploys, jobpattern.SelectsSeveral(args))
 		}),
 	}
 	addLimitFlag(c, &limit)
-	c.Flags().BoolVar(&a.wide, "wide", false, "also list specs, links and reasons")
+	c.Flags().BoolVar(&a.wide, "wide", false, "also list specs, fleets, links and reasons")
 	return c
+}
+
+// fetchDeploysOf is fetchDeploys for the jobs that some names and patterns select.
+func fetchDeploysOf(ctx context.Context, c *client.Client, args []string, n int) (paging.List[api.Deploy], error) {
+	if !jobpattern.SelectsSeveral(args) {
+		return fetchDeploys(ctx, c, args[0], n)
+	}
+	l, err := readNewest(ctx, c, args, n, func(d *api.Deploy) time.Time { return d.CreatedAt },
+		func(ctx context.Context, j *api.Job) (paging.List[api.Deploy], error) {
+			return fetchDeploys(ctx, c, j.Job, n)
+		})
+	if l.Advice != paging.RaiseLimit {
+		l.Advice = "`perigee history deploy list -n -1` lists all that have ended"
+	}
+	return l, err
 }
 
 // fetchDeploys returns the newest n deploys of a job that the live state has. Their numbers tell how many are left out.
@@ -110,19 +128,26 @@ func fetchDeploys(ctx context.Context, c *client.Client, job string, n int) (pag
 	return l, nil
 }
 
-func listDeploys(o *output, deploys paging.List[api.Deploy]) error {
-	header := []string{"DEPLOY", "STATE", "KIND", "BY", "BEGAN", "TOOK", "MESSAGE"}
+func listDeploys(o *output, deploys paging.List[api.Deploy], withJobs bool) error {
+	header := []string{"DEPLOY", "STATE", "KIND", "BY", "BEGAN", "TOOK"}
+	if withJobs {
+		header = slices.Insert(header, 0, "JOB")
+	}
 	if o.wide {
-		header = []string{
-			"DEPLOY", "STATE", "KIND", "BY", "BEGAN", "TOOK", "SPEC", "GROUP", "LINKS", "MESSAGE", "REASON",
-		}
+		header = append(header, "SPEC", "GROUP", "FLEET", "LINKS", "MESSAGE", "REASON")
+	} else {
+		header = append(header, "MESSAGE")
 	}
 	return listPart(o, deploys, "No deploys.", header, func(d api.Deploy) []string {
 		row := []string{fmt.Sprint(d.Number), o.deployState(&d), deployKind(&d), d.Author,
 			o.ago(d.CreatedAt) + " ago",
 			o.elapsed(&d.CreatedAt, d.EndedAt)}
+		if withJobs {
+			row = slices.Insert(row, 0, d.Job)
+		}
 		if o.wide {
-			return append(row, d.Digest[:min(12, len(d.Digest))], d.Group, formatPairs(d.Links), d.Message, d.Reason)
+			digest := d.Digest[:min(12, len(d.Digest))]
+			return append(row, digest, d.Group, d.Fleet, formatPairs(d.Links), d.Message, d.Reason)
 		}
 		return append(row, joinNonEmpty("; ", d.Message, d.Reason))
 	})
@@ -227,6 +252,8 @@ func printDeploy(o *output, d *api.Deploy, failureLog []string) {
 	}
 	facts.addField("  spec", d.Digest)
 	facts.addField("  group", d.Group)
+	facts.addField("  fleet", d.Fleet)
+	addVariableFields(facts, "  variable", d)
 	if d.Instances > 0 {
 		facts.addField("  ready", fmt.Sprintf("%d of %d instances", d.Updated, d.Instances))
 	}
@@ -264,6 +291,14 @@ func printDeploy(o *output, d *api.Deploy, failureLog []string) {
 			o.state(yesOrNo(p.Ready)), p.Host,
 			fmt.Sprint(p.Failures), joinNonEmpty("; ", prefixed("replacing ", p.Old), p.Message)}
 	})
+}
+
+// addVariableFields adds a field for each stored variable of a deploy.
+func addVariableFields(facts *table, label string, d *api.Deploy) {
+	variables := d.ShownVariables()
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		facts.addField(label, name+" = "+formatValue(variables[name]))
+	}
 }
 
 // formatSignature describes who signed an image or an artifact, and for which commit.

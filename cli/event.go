@@ -18,7 +18,6 @@ import (
 	"github.com/perigee-sched/perigee/api/nearest"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/cli/exit"
-	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/cli/paging"
 )
 
@@ -41,7 +40,7 @@ func eventListCommand(a *app) *cobra.Command {
 				if f.Job != "" {
 					return exit.Usagef("name the job once: as an argument, or with --job")
 				}
-				if err := checkJob(args[0]); err != nil && !jobpattern.Is(args[0]) {
+				if err := checkJob(args[0]); err != nil && !api.IsJobPattern(args[0]) {
 					return err
 				}
 				f.Job = args[0]

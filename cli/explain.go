@@ -9,17 +9,23 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func explainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "explain JOB", Short: "Show why a job does not run as it should", Args: cobra.ExactArgs(1),
+		Use: "explain JOB...", Short: "Show why a job does not run as it should", Args: cobra.MinimumNArgs(1),
 		Long: `Shows why a job's tasks are pending, with the number of agents that each filter rejected;
 why instances are not ready; and when failing tasks restart, with their last error. For a workflow, it
-shows what its unfinished runs wait for.`,
+shows what its unfinished runs wait for.
+
+Several names, or patterns such as 'web/prod/*', explain those of the jobs that have problems.`,
 		ValidArgsFunction: completeJobs(a),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if jobpattern.SelectsSeveral(args) {
+				return explainSeveral(cmd.Context(), a.output, c, args)
+			}
 			e, err := explainJob(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
@@ -122,7 +128,8 @@ func jobProblems(j *api.Job) []string {
 	for _, a := range j.Attention {
 		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing ||
 			a.Reason == api.AttentionDependencyFailing || a.Reason == api.AttentionSourceGone ||
-			a.Reason == api.AttentionExecutorUnsupported || a.Reason == api.AttentionStranded {
+			a.Reason == api.AttentionExecutorUnsupported || a.Reason == api.AttentionStranded ||
+			a.Reason == api.AttentionEndpointsFailing {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionChangeWaiting && a.Message != j.StopWait {
 			all = append(all, "Its "+a.Message+".")

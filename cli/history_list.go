@@ -192,6 +192,7 @@ func printPastDeploy(o *output, d *api.Deploy) {
 	facts.addField("began", o.clock(d.CreatedAt))
 	facts.addField("ended", o.optionalClock(d.EndedAt))
 	facts.addField("links", formatPairs(d.Links))
+	addVariableFields(facts, "variable", d)
 	facts.addField("digest", d.Digest)
 	facts.print()
 	o.println()

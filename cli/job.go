@@ -32,7 +32,7 @@ func jobListCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list [JOB...]", Short: "List jobs",
 		Example: "  perigee job list --team web --state waiting\n" +
-			"  perigee job list --name 'check*' --label tier=front",
+			"  perigee job list 'web/prod/check*' --label tier=front",
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			f.Kind = api.Kind(kind)
@@ -73,26 +73,21 @@ func withoutTaskJobs(jobs []api.Job) []api.Job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j api.Job) bool { return j.Workflow != "" })
 }
 
-// namedJobs returns the given jobs that match a filter.
-func namedJobs(ctx context.Context, c *client.Client, names []string, f client.JobFilter) ([]api.Job, error) {
-	jobs := make([]api.Job, 0, len(names))
-	for _, name := range names {
-		if err := checkJob(name); err != nil {
-			return nil, err
-		}
-		j, err := c.Job(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		jobs = append(jobs, *j)
+// namedJobs returns the jobs that some names and patterns select, and that match a filter.
+func namedJobs(ctx context.Context, c *client.Client, args []string, f client.JobFilter) ([]api.Job, error) {
+	jobs, err := jobsOf(ctx, c, args)
+	if err != nil {
+		return nil, err
 	}
 	if reflect.ValueOf(f).IsZero() {
 		return jobs, nil
 	}
 	matching, err := listJobs(ctx, c, f)
-	return slices.DeleteFunc(jobs, func(j api.Job) bool {
-		return !slices.ContainsFunc(matching, func(m api.Job) bool { return m.Job == j.Job })
-	}), err
+	matches := map[string]bool{}
+	for _, j := range matching {
+		matches[j.Job] = true
+	}
+	return slices.DeleteFunc(jobs, func(j api.Job) bool { return !matches[j.Job] }), err
 }
 
 // listJobs returns all jobs that match. Any scheduler can serve the list, but only the leader knows why tasks are

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/jobpattern"
@@ -118,19 +117,9 @@ func jobsWithLogs(ctx context.Context, c *client.Client, pattern string) (names 
 	if err != nil {
 		return nil, err
 	}
+	jobs, err = withTaskJobs(ctx, c, jobs)
 	for _, j := range jobs {
-		var tasks []api.Job
-		if j.Kind == api.KindWorkflow {
-			if tasks, err = listJobs(ctx, c, client.JobFilter{Workflow: j.Job}); err != nil {
-				return nil, err
-			}
-		}
-		if len(tasks) == 0 {
-			names = append(names, j.Job)
-		}
-		for _, task := range tasks {
-			names = append(names, task.Job)
-		}
+		names = append(names, j.Job)
 	}
-	return names, nil
+	return names, err
 }

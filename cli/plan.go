@@ -27,7 +27,8 @@ func planCommand(a *app) *cobra.Command {
 		Use: "plan FILE...", Short: "Show what a deploy would change", Args: f.requireAny,
 		Long: `Compares the jobs of a file with what is deployed: which fields differ, which instances
 would restart and in which order, and whether the cluster has capacity for them now. It
-changes nothing. A change that several jobs share is shown once.
+changes nothing. A change that several jobs share is shown once. With --keep-variables or
+--variables-from, it shows where the value of each variable came from.
 
 Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is not valid.`,
 		Example:           "  perigee plan checkout.yaml --stage prod --set githash=9f86d08",
@@ -48,10 +49,11 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 			if err != nil {
 				return err
 			}
-			return showPlans(a.output, plans, pools)
+			return showPlans(a.output, m.Jobs, plans, pools, f.recall.recalledText(a.output, m.Jobs))
 		}),
 	}
 	f.add(c)
+	f.recall.add(c)
 	namesVar(c, &names, "only", "plan only this job of the file, as NAME or team/stage/name; may be repeated")
 	return c
 }
@@ -69,8 +71,8 @@ func fetchPlans(ctx context.Context, c *client.Client, m *config.Manifest) ([]*a
 		}
 		return plans, nil
 	}
-	// A workflow may need other jobs of the file.
-	if len(jobs) > 1 && slices.ContainsFunc(jobs, func(j config.Job) bool { return j.Spec.Kind == api.KindWorkflow }) {
+	namesOthers := func(j config.Job) bool { return j.Spec.Kind == api.KindWorkflow || len(j.Spec.EndpointFiles()) > 0 }
+	if len(jobs) > 1 && slices.ContainsFunc(jobs, namesOthers) {
 		return planTogether(ctx, c, jobs, pools)
 	}
 	for i := range jobs {
@@ -82,10 +84,20 @@ func fetchPlans(ctx context.Context, c *client.Client, m *config.Manifest) ([]*a
 	return plans, nil
 }
 
-// showPlans shows plans. The returned error encodes whether there are changes.
-func showPlans(o *output, plans []*api.Plan, pools []poolChange) error {
+// shownPlan is the output of `plan` for one job.
+type shownPlan struct {
+	*api.Plan
+	Variables []config.Value `json:"variables,omitempty"`
+}
+
+// showPlans shows the plan of each job, in text after a preface. The returned error encodes whether there are changes.
+func showPlans(o *output, jobs []config.Job, plans []*api.Plan, pools []poolChange, preface string) error {
 	printPoolPlans(poolOutput(o), pools)
-	err := o.show(plans, func() { o.print(plansText(o, plans)) })
+	shown := make([]shownPlan, len(plans))
+	for i, p := range plans {
+		shown[i] = shownPlan{p, maskedValues(&jobs[i])}
+	}
+	err := o.show(shown, func() { o.print(preface + plansText(o, plans)) })
 	changesJobs := slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.Action != api.PlanNone })
 	if err == nil && (changesJobs || slices.ContainsFunc(pools, poolChange.differs)) {
 		return &exit.Error{Code: exit.Changes, Err: errors.New("there is something to change"), Quiet: true}

@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -26,8 +27,9 @@ func rollbackCommand(a *app) *cobra.Command {
 	var wait waitFlags
 	var yes, plan bool
 	var key string
+	var fleets []string
 	c := &cobra.Command{
-		Use: "rollback JOB", Short: "Roll a job back to an earlier deploy", Args: cobra.ExactArgs(1),
+		Use: "rollback JOB...", Short: "Roll a job back to an earlier deploy", Args: cobra.MinimumNArgs(1),
 		Long: `Rolls a job back. If a deploy is in progress, or the old set of a blue-green deploy is
 still kept, the job returns immediately. Otherwise it is deployed again with the spec of an
 earlier deploy: that of --to, or the last successful one with a different spec. If its
@@ -41,10 +43,14 @@ A secret with on_change: deploy keeps its newest version, unless the deploy of t
 has failed. To take back a wrong value, run perigee secret rollback.
 
 Exit status: 0 once the instances are back, otherwise that of a deploy. If somebody else
-changes the job while you are asked, nothing happens, and the status is 13.`,
-		Example:           "  perigee rollback web/prod/checkout\n  perigee rollback web/prod/checkout --to 12 --yes",
+changes the job while you are asked, nothing happens, and the status is 13.` + bulkHelp + `
+
+--fleet undoes one perigee deploy --independent, which prints the ID. It leaves out the jobs
+that this has not changed, has created, or that somebody has deployed since.`,
+		Example: "  perigee rollback web/prod/checkout\n  perigee rollback web/prod/checkout --to 12 --yes\n" +
+			"  perigee rollback 'web/prod/*' --fleet 3f9c2ab417e0",
 		ValidArgsFunction: completeJobs(a),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			r.DeployNotes, err = notes.notes()
 			if err != nil {
 				return err
@@ -53,6 +59,10 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 				return exit.Usagef("--to 0: `perigee deploy list %s` lists the deploys there are", args[0])
 			}
 			r.To = uint32(to)
+			if jobpattern.SelectsSeveral(args) || len(fleets) > 0 {
+				b := &bulkRollback{client: c, request: r, fleets: fleets, key: key, wait: wait}
+				return b.run(cmd, a, args, yes, plan)
+			}
 			if plan {
 				return planRollback(cmd.Context(), a.output, c, args[0], r.To)
 			}
@@ -65,18 +75,17 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 			}
 			ctx, cancel := await.WithTimeout(cmd.Context(), wait.timeout)
 			defer cancel()
-			w, err := c.Rollback(ctx, args[0], r, client.WriteOptions{IdempotencyKey: key})
-			if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
-				return &exit.Error{Code: exit.Superseded, Err: err}
-			}
+			w, err := startRollback(ctx, a.output, c, args[0], r, client.WriteOptions{IdempotencyKey: key})
 			if err != nil {
-				return explainDeployConflict(a.output, err, "--replace")
+				return err
 			}
 			return followRollback(ctx, a.output, c, w, wait)
 		}),
 	}
 	c.Flags().UintVar(&to, "to", 0, "number of the deploy to roll back to")
 	must(c.RegisterFlagCompletionFunc("to", complete(a, deployNumbers, cobra.ShellCompDirectiveKeepOrder)))
+	namesVar(c, &fleets, "fleet", "only undo the deploy --independent with this ID; may be repeated")
+	c.MarkFlagsMutuallyExclusive("to", "fleet")
 	notes.add(c)
 	c.Flags().BoolVar(&r.Replace, "replace", false,
 		"with --to: replace a deploy that is in progress, instead of failing")
@@ -88,6 +97,16 @@ changes the job while you are asked, nothing happens, and the status is 13.`,
 		"execute this request only once, even if it is repeated with the same key")
 	wait.add(c)
 	return c
+}
+
+func startRollback(
+	ctx context.Context, o *output, c *client.Client, job string, r api.RollbackRequest, options client.WriteOptions,
+) (*api.WrittenDeploy, error) {
+	w, err := c.Rollback(ctx, job, r, options)
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusPreconditionFailed {
+		return nil, &exit.Error{Code: exit.Superseded, Err: err}
+	}
+	return w, explainDeployConflict(o, err, "--replace")
 }
 
 // rollbackPlan is the output of `rollback --plan`.

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/cli/paging"
 )
 
@@ -52,10 +54,18 @@ func runListCommand(a *app) *cobra.Command {
 	var limit int
 	var watch bool
 	c := &cobra.Command{
-		Use: "list JOB", Short: "List the runs of a cron or batch job, or a workflow, newest first",
-		Args:              cobra.ExactArgs(1),
+		Use: "list JOB...", Short: "List the runs of a cron or batch job, or a workflow, newest first",
+		Long: "Lists runs, newest first. Several names, or patterns such as 'web/prod/*', " +
+			"select several jobs.",
+		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		RunE: a.withJobs(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if jobpattern.SelectsSeveral(args) {
+				if watch {
+					return exit.Usagef("--watch follows a group of one job: name that job")
+				}
+				return listRunsOfSeveral(cmd.Context(), a.output, c, args, f, limit)
+			}
 			if watch && f.Group == "" {
 				return exit.Usagef("--watch follows a group of runs: name it with --group. " +
 					"`perigee logs -f JOB/RUN` follows a single run")
@@ -81,14 +91,7 @@ func listRuns(ctx context.Context, o *output, c *client.Client, job string, f cl
 	if err != nil {
 		return err
 	}
-	runs, err := paging.First(n, func(limit int, cursor string) (*api.Page[api.Run], error) {
-		f.Limit, f.Cursor = limit, cursor
-		page, err := c.RunsAndPast(ctx, job, f, j.CreatedAt)
-		if err != nil {
-			return nil, err
-		}
-		return &page.Page, paging.HistoryUnavailable(page.HistoryErr)
-	})
+	runs, err := fetchRuns(ctx, c, j, f, n)
 	if err != nil {
 		return err
 	}
@@ -100,6 +103,41 @@ func listRuns(ctx context.Context, o *output, c *client.Client, job string, f cl
 	return showList(o, runs, emptyMsg, func() {
 		noteServiceDeploys(ctx, c, job, runs.Items)
 		printRuns(o, runs.Items)
+	})
+}
+
+func fetchRuns(
+	ctx context.Context, c *client.Client, j *api.Job, f client.RunFilter, n int,
+) (paging.List[api.Run], error) {
+	return paging.First(n, func(limit int, cursor string) (*api.Page[api.Run], error) {
+		f.Limit, f.Cursor = limit, cursor
+		page, err := c.RunsAndPast(ctx, j.Job, f, j.CreatedAt)
+		if err != nil {
+			return nil, err
+		}
+		return &page.Page, paging.HistoryUnavailable(page.HistoryErr)
+	})
+}
+
+func listRunsOfSeveral(
+	ctx context.Context, o *output, c *client.Client, args []string, f client.RunFilter, n int,
+) error {
+	runs, err := readNewest(ctx, c, args, n, func(r *api.Run) time.Time { return r.CreatedAt },
+		func(ctx context.Context, j *api.Job) (paging.List[api.Run], error) {
+			if j.Kind == api.KindService {
+				return paging.List[api.Run]{}, nil
+			}
+			return fetchRuns(ctx, c, j, f, n)
+		})
+	if err != nil {
+		return err
+	}
+	return showList(o, runs, "No matching runs.", func() {
+		named := slices.Clone(runs.Items)
+		for i, r := range named {
+			named[i].ID = r.Job + "/" + r.ID
+		}
+		printRuns(o, named)
 	})
 }
 

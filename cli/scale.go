@@ -15,67 +15,52 @@ import (
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
+// scaling is what `scale` does to each job.
+type scaling struct {
+	isAuto            bool
+	instances         int
+	duration, timeout time.Duration
+	wait              bool
+}
+
 func scaleCommand(a *app) *cobra.Command {
-	var duration, timeout time.Duration
-	var wait, yes bool
+	var s scaling
+	var yes bool
 	c := &cobra.Command{
-		Use: "scale JOB INSTANCES", Short: "Set how many instances of a service run", Args: cobra.ExactArgs(2),
+		Use: "scale JOB... INSTANCES", Short: "Set how many instances of a service run", Args: cobra.MinimumNArgs(2),
 		Long: `Sets the number of instances of a service. For an autoscaled service, this overrides autoscaling
-for an hour, or for the time in --for. With auto in place of the number, autoscaling resumes.`,
-		Example: "  perigee scale web/prod/checkout 40\n  perigee scale web/prod/checkout 60 --for 2h\n" +
+for an hour, or for the time in --for. With auto in place of the number, autoscaling resumes.` + bulkHelp,
+		Example: "  perigee scale web/prod/checkout 40\n  perigee scale 'web/prod/worker-*' 60 --for 2h\n" +
 			"  perigee scale web/prod/checkout auto",
 		ValidArgsFunction: completeJobs(a, api.KindService),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if args[1] == "auto" {
-				if wait || cmd.Flags().Changed("for") {
-					return exit.Usagef("--for and --wait need a number of instances")
-				}
-				return a.resumeAutoscaling(cmd.Context(), c, args[0])
-			}
-			if strings.HasPrefix(args[1], "+") {
-				return exit.Usagef("%q is not a number of instances: pass the new total, without a sign", args[1])
-			}
-			n, err := strconv.Atoi(args[1])
-			if err != nil || n < 0 {
-				return exit.Usagef("%q is not a number of instances", args[1])
-			}
-			if err := checkFor(cmd, duration); err != nil {
-				return err
-			}
-			var precondition client.WriteOptions
-			if n == 0 && !yes {
-				if precondition, err = a.confirmScaleToZero(cmd.Context(), c, args[0]); err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			jobs, number := args[:len(args)-1], args[len(args)-1]
+			return a.withJobs(func(cmd *cobra.Command, c *client.Client, jobs []string) (err error) {
+				if err := s.parse(cmd, number); err != nil {
 					return err
 				}
-			}
-			var w *api.Written
-			if duration != 0 {
-				w, err = c.ScaleJobFor(cmd.Context(), args[0], n, duration, precondition)
-			} else {
-				w, err = c.ScaleJob(cmd.Context(), args[0], n, precondition)
-			}
-			if err != nil {
-				return err
-			}
-			scaled := fmt.Sprintf("%s is scaled %s%s", args[0], scaledTo(w.Outcome, n), untilSuffix(a.output, duration))
-			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
-			if wait {
-				if err := a.awaitScale(cmd.Context(), c, w, scaled, timeout); err != nil {
-					return err
+				if jobpattern.SelectsSeveral(jobs) {
+					return s.bulk(c, yes).run(cmd, a, c, jobs)
 				}
-				progress = ""
-			}
-			return printWritten(a.output, w, scaled+"."+progress,
-				fmt.Sprintf("%s already has %s.", args[0], english.Count(n, "instance")))
-		}),
+				var precondition client.WriteOptions
+				if !s.isAuto && s.instances == 0 && !yes {
+					if precondition, err = a.confirmScaleToZero(cmd.Context(), c, jobs[0]); err != nil {
+						return err
+					}
+				}
+				return s.apply(cmd.Context(), a.output, c, jobs[0], precondition)
+			})(cmd, jobs)
+		},
 	}
-	addForFlag(c, &duration, "undo it after this time")
-	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and the others have stopped")
-	durationVar(c, &timeout, "timeout", 0, "stop waiting after this time")
-	confirm.AddFlag(c, &yes, "do not ask before scaling a production job to 0")
+	addForFlag(c, &s.duration, "undo it after this time")
+	c.Flags().BoolVarP(&s.wait, "wait", "w", false,
+		"wait until that many instances are ready, and the others have stopped")
+	durationVar(c, &s.timeout, "timeout", 0, "stop waiting after this time")
+	confirm.AddFlag(c, &yes, "do not ask before scaling a production job to 0, or several jobs")
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		// A negative number looks like a flag.
 		if digit := regexp.MustCompile(`^unknown shorthand flag: '\d' in (-\d+)$`).
@@ -87,17 +72,88 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 	return c
 }
 
-// awaitScale waits for the outcome of a scale, and puts it into w. scaled says what the scale has done.
-func (a *app) awaitScale(
-	ctx context.Context, c *client.Client, w *api.Written, scaled string, timeout time.Duration,
+// parse reads the last argument.
+func (s *scaling) parse(cmd *cobra.Command, number string) (err error) {
+	s.isAuto = number == "auto"
+	switch {
+	case s.isAuto && (s.wait || cmd.Flags().Changed("for")):
+		return exit.Usagef("--for and --wait need a number of instances")
+	case s.isAuto:
+		return nil
+	case strings.HasPrefix(number, "+"):
+		return exit.Usagef("%q is not a number of instances: pass the new total, without a sign", number)
+	}
+	s.instances, err = strconv.Atoi(number)
+	if err != nil || s.instances < 0 {
+		return exit.Usagef("%q is not a number of instances", number)
+	}
+	return checkFor(cmd, s.duration)
+}
+
+func (s *scaling) bulk(c *client.Client, yes bool) bulkChange {
+	b := bulkChange{verb: "Scale", effect: " to " + english.Count(s.instances, "instance") + " each", yes: yes,
+		timeout: s.timeout, skip: s.whyNot,
+		apply: func(ctx context.Context, o *output, j *api.Job, precondition client.WriteOptions) error {
+			return s.apply(ctx, o, c, j.Job, precondition)
+		}}
+	if s.isAuto {
+		b.verb, b.effect = "Autoscale", " again"
+	}
+	return b
+}
+
+func (s *scaling) whyNot(j *api.Job) string {
+	switch {
+	case j.Kind != api.KindService:
+		return "not a service"
+	case j.PerAgent:
+		return "one per agent"
+	case j.State == "removing":
+		return j.State
+	case s.isAuto && j.Autoscaling == nil:
+		return "not autoscaled"
+	}
+	return ""
+}
+
+func (s *scaling) apply(
+	ctx context.Context, o *output, c *client.Client, job string, precondition client.WriteOptions,
 ) (err error) {
-	if !a.isJSON() { // the wait may be long, or fail
-		a.warn(w.Warnings...)
+	var w *api.Written
+	switch {
+	case s.isAuto:
+		return resumeAutoscaling(ctx, o, c, job, precondition)
+	case s.duration != 0:
+		w, err = c.ScaleJobFor(ctx, job, s.instances, s.duration, precondition)
+	default:
+		w, err = c.ScaleJob(ctx, job, s.instances, precondition)
+	}
+	if err != nil {
+		return err
+	}
+	scaled := fmt.Sprintf("%s is scaled %s%s", job, scaledTo(w.Outcome, s.instances), untilSuffix(o, s.duration))
+	progress := fmt.Sprintf(" `perigee status %s` shows the progress.", job)
+	if s.wait {
+		if err := awaitScale(ctx, o, c, w, scaled, s.timeout); err != nil {
+			return err
+		}
+		progress = ""
+	}
+	return printWritten(o, w, scaled+"."+progress,
+		fmt.Sprintf("%s already has %s.", job, english.Count(s.instances, "instance")))
+}
+
+// awaitScale waits for the outcome of a scale, and puts it into w. scaled says what the scale has done.
+func awaitScale(
+	ctx context.Context, o *output, c *client.Client, w *api.Written, scaled string, timeout time.Duration,
+) (err error) {
+	if !o.isJSON() { // the wait may be long, or fail
+		o.warn(w.Warnings...)
 		w.Warnings = nil
 	}
 	ctx, cancel := await.WithTimeout(ctx, timeout)
 	defer cancel()
-	w.Outcome, err = awaitScaling(ctx, a.output, c, w.Job, w.Outcome, timeout)
+	w.Outcome, err = awaitScaling(ctx, o, c, w.Job, w.Outcome, timeout)
 	switch {
 	case err != nil:
 		return err

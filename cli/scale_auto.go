@@ -9,12 +9,14 @@ import (
 )
 
 // resumeAutoscaling ends a manual scale.
-func (a *app) resumeAutoscaling(ctx context.Context, c *client.Client, job string) error {
-	w, err := c.ResumeAutoscaling(ctx, job, client.WriteOptions{})
+func resumeAutoscaling(
+	ctx context.Context, o *output, c *client.Client, job string, precondition client.WriteOptions,
+) error {
+	w, err := c.ResumeAutoscaling(ctx, job, precondition)
 	if err != nil {
 		return err
 	}
-	return printWritten(a.output, w, fmt.Sprintf("%s is autoscaled again.", job),
+	return printWritten(o, w, fmt.Sprintf("%s is autoscaled again.", job),
 		fmt.Sprintf("%s is already autoscaled.", job))
 }
 

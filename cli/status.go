@@ -17,6 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/cli/layout"
 	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -26,15 +27,17 @@ func statusCommand(a *app) *cobra.Command {
 	var cluster bool
 	var by string
 	c := &cobra.Command{
-		Use: "status [JOB]", Aliases: []string{"describe"}, Short: "Show the status of the cluster or of one job",
-		Long: `Shows the problems first, each with its cause, its consequence and the next step.
+		Use: "status [JOB...]", Aliases: []string{"describe"}, Short: "Show the status of the cluster or of one job",
+		Long: `Shows the problems first, each with its cause, its consequence and the next step. Several
+names, or patterns such as 'web/prod/*', show the problems of those jobs and a row for each.
 
 On a terminal, the output fits the window, so that the problems stay in sight. If there is
 too little room, problems are shortened to their causes, and lists are cut short: -o wide
 shows all problems, and all tasks of a job. Output to a pipe or a file is not shortened,
 except that the tasks of a backlog of more than 100 runs are counted. JSON has all.`,
-		Args:              cobra.MaximumNArgs(1),
-		Example:           "  perigee status web/prod/checkout\n  perigee status --cluster --by zone",
+		Args: cobra.ArbitraryArgs,
+		Example: "  perigee status web/prod/checkout\n  perigee status 'web/prod/*'\n" +
+			"  perigee status --cluster --by zone",
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			cluster = cluster || by != ""
@@ -45,6 +48,8 @@ except that the tasks of a backlog of more than 100 runs are counted. JSON has a
 				return showClusterStatus(cmd.Context(), a.output, c, by)
 			case len(args) == 0:
 				return showOverview(cmd.Context(), a.output, c)
+			case jobpattern.SelectsSeveral(args):
+				return showStatusOfSeveral(cmd.Context(), a.output, c, args)
 			}
 			if err := checkJob(args[0]); err != nil {
 				return err

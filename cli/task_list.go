@@ -12,28 +12,23 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/jobpattern"
 	"github.com/perigee-sched/perigee/cli/paging"
 )
 
 func taskListCommand(a *app) *cobra.Command {
 	var f client.TaskFilter
 	c := &cobra.Command{
-		Use: "list [JOB]", Short: "List live tasks", Args: cobra.MaximumNArgs(1),
-		Long: `Lists live tasks, of one job or of all. --ended adds finished tasks that are still in the
-live state; ` + "`perigee history task list`" + ` lists the others.`,
+		Use: "list [JOB...]", Short: "List live tasks",
+		Long: `Lists live tasks: of all jobs, or of those that names or patterns select. --ended adds finished
+tasks that are still in the live state; ` + "`perigee history task list`" + ` lists the others.`,
 		Example:           "  perigee task list --host 10.0.0.7\n  perigee task list web/prod/checkout --ended",
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if len(args) == 1 {
-				if err := checkJob(args[0]); err != nil {
-					return err
-				}
-				if f.Team != "" || f.Stage != "" {
-					return exit.Usagef("%s has one team and stage: leave out --team and --stage", args[0])
-				}
-				f.Job = args[0]
+			if len(args) > 0 && (f.Team != "" || f.Stage != "") {
+				return exit.Usagef("%s names the team and stage: leave out --team and --stage", args[0])
 			}
-			tasks, err := listTasks(cmd.Context(), c, f)
+			tasks, err := tasksOfArguments(cmd.Context(), c, args, f)
 			if err != nil {
 				return err
 			}
@@ -47,6 +42,33 @@ live state; ` + "`perigee history task list`" + ` lists the others.`,
 	c.Flags().StringVar(&f.Host, "host", "", "only tasks on this host")
 	c.Flags().BoolVarP(&f.Ended, "ended", "a", false, "include finished tasks")
 	return c
+}
+
+// tasksOfArguments returns the tasks that match a filter, of the jobs that some names and patterns select, or of all.
+func tasksOfArguments(ctx context.Context, c *client.Client, args []string, f client.TaskFilter) ([]api.Task, error) {
+	if len(args) == 0 {
+		return listTasks(ctx, c, f)
+	}
+	if !jobpattern.SelectsSeveral(args) {
+		if err := checkJob(args[0]); err != nil {
+			return nil, err
+		}
+		f.Job = args[0]
+		return listTasks(ctx, c, f)
+	}
+	jobs, err := jobsOf(ctx, c, args)
+	if err == nil {
+		jobs, err = withTaskJobs(ctx, c, jobs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	lists, err := readJobs(ctx, jobs, func(ctx context.Context, j *api.Job) ([]api.Task, error) {
+		own := f
+		own.Job = j.Job
+		return listTasks(ctx, c, own)
+	})
+	return append([]api.Task{}, slices.Concat(lists...)...), err
 }
 
 // listTasks returns all tasks that match, oldest first.

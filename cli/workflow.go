@@ -20,7 +20,7 @@ func workflowCommand(a *app) *cobra.Command {
 		Use: "workflow", Short: "Run, inspect and repair workflows",
 	}
 	c.AddCommand(verb{
-		use: "list", short: "List workflows", args: cobra.NoArgs,
+		use: "list [JOB...]", short: "List workflows", args: cobra.ArbitraryArgs,
 		flags:  []string{"team", "stage", "name", "state", "attention", "label"},
 		preset: map[string]string{"kind": string(api.KindWorkflow)},
 	}.of(jobListCommand(a)))

@@ -12,20 +12,14 @@ import (
 // nobody has, or if none of the deploys has that spec. A failure and its automatic rollback are no such change. group
 // is the job's newest, or nil.
 func ChangeSince(digest string, job *api.Job, deploys []api.Deploy, group *api.DeployGroup) string {
-	newestFirst := slices.SortedFunc(slices.Values(deploys),
-		func(a, b api.Deploy) int { return cmp.Compare(b.Number, a.Number) })
-	newestFirst = slices.DeleteFunc(newestFirst, func(d api.Deploy) bool {
-		return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
-	})
+	newestFirst := withoutRestarts(deploys)
 	i := slices.IndexFunc(newestFirst, func(d api.Deploy) bool { return d.Digest == digest })
 	if i < 0 {
 		return ""
 	}
 	own := newestFirst[i]
 	for _, d := range newestFirst[:i] {
-		isGroupsRollback := d.Kind == api.DeployOfRollback && d.Group != ""
-		isInEffect := d.Number <= job.Deploy && d.State != api.DeployRolledBack && d.State != api.DeployCancelled
-		if !isGroupsRollback && (isInEffect || d.State == api.DeployInProgress) {
+		if !isGroupsRollback(d) && isInEffect(d, job) {
 			return fmt.Sprintf("%s got this spec with deploy %d, and %s has changed it since, with deploy %d",
 				job.Job, own.Number, cmp.Or(d.Author, "somebody"), d.Number)
 		}
@@ -38,4 +32,21 @@ func ChangeSince(digest string, job *api.Job, deploys []api.Deploy, group *api.D
 		return fmt.Sprintf("%s got this spec with deploy %d, which %s has undone", job.Job, own.Number, endedBy)
 	}
 	return ""
+}
+
+// withoutRestarts returns the deploys that have brought a spec, the newest first.
+func withoutRestarts(deploys []api.Deploy) []api.Deploy {
+	newestFirst := slices.SortedFunc(slices.Values(deploys),
+		func(a, b api.Deploy) int { return cmp.Compare(b.Number, a.Number) })
+	return slices.DeleteFunc(newestFirst, func(d api.Deploy) bool {
+		return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
+	})
+}
+
+func isGroupsRollback(d api.Deploy) bool { return d.Kind == api.DeployOfRollback && d.Group != "" }
+
+// isInEffect reports whether a deploy has changed its job, or is doing so, and has not been reversed.
+func isInEffect(d api.Deploy, job *api.Job) bool {
+	isReversed := d.State == api.DeployRolledBack || d.State == api.DeployCancelled
+	return d.State == api.DeployInProgress || d.Number <= job.Deploy && !isReversed
 }

@@ -12,13 +12,10 @@ import (
 	"github.com/perigee-sched/perigee/cli/exit"
 )
 
-// Is reports whether a name has wildcards.
-func Is(name string) bool { return strings.ContainsAny(name, "*?[") }
-
 // Begins reports whether an argument begins with a pattern of jobs. JOB/RUN/TASK[ITEM] does not.
 func Begins(arg string) bool {
 	parts := strings.Split(arg, "/")
-	return slices.ContainsFunc(parts[:min(len(parts), 3)], Is)
+	return slices.ContainsFunc(parts[:min(len(parts), 3)], api.IsJobPattern)
 }
 
 // SelectsSeveral reports whether arguments can stand for more than one job.
@@ -35,10 +32,10 @@ func Expand(pattern string, list func(client.JobFilter) ([]api.Job, error)) ([]a
 	}
 	team, stage, name := api.JobKey(pattern).Split()
 	filter := client.JobFilter{Name: name}
-	if !Is(team) {
+	if !api.IsJobPattern(team) {
 		filter.Team = team
 	}
-	if !Is(stage) {
+	if !api.IsJobPattern(stage) {
 		filter.Stage = stage
 	}
 	jobs, err := list(filter)
@@ -53,4 +50,21 @@ func Expand(pattern string, list func(client.JobFilter) ([]api.Job, error)) ([]a
 		return nil, exit.NotFoundf("no job matches %s: `perigee job list` shows all that you may see", pattern)
 	}
 	return jobs, nil
+}
+
+// Covering returns a pattern for all jobs of the teams and stages of some jobs, or "" without any.
+func Covering(jobs []string) string {
+	if len(jobs) == 0 {
+		return ""
+	}
+	team, stage, _ := api.JobKey(jobs[0]).Split()
+	for _, job := range jobs {
+		if api.JobKey(job).Team() != team {
+			team = "*"
+		}
+		if api.JobKey(job).Stage() != stage {
+			stage = "*"
+		}
+	}
+	return team + "/" + stage + "/*"
 }

@@ -3,10 +3,12 @@
 package paging
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -134,6 +136,29 @@ func First[T any](n int, get Source[T]) (List[T], error) {
 			return l, nil
 		}
 	}
+}
+
+// Merge returns the first n items of several lists, which First has read with the same n, in an order.
+func Merge[T any](n int, lists []List[T], compare func(a, b T) int) (List[T], error) {
+	n, err := Count(n)
+	if err != nil {
+		return List[T]{}, err
+	}
+	all := List[T]{Items: []T{}}
+	for _, l := range lists {
+		all.Items = append(all.Items, l.Items...)
+		all.Omitted += l.Omitted
+		all.HasMore = all.HasMore || l.HasMore
+		all.Advice = cmp.Or(all.Advice, l.Advice)
+		all.Missing = append(all.Missing, l.Missing...)
+	}
+	all.Missing = slices.Compact(slices.Sorted(slices.Values(all.Missing)))
+	slices.SortStableFunc(all.Items, compare)
+	if len(all.Items) > n {
+		all.Omitted += len(all.Items) - n
+		all.Items, all.Advice = all.Items[:n], RaiseLimit
+	}
+	return all, nil
 }
 
 // MissingHistory returns Extent.Missing for items that history has failed to return, or nil if err is nil.

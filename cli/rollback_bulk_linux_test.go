@@ -1,0 +1,69 @@
+package cli_test
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+)
+
+func TestRollback_UndoesAFleet(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", "--independent", w.fleetDir(copies(4, fleetWorker)))
+		w.must("deploy", w.jobFile("w03", fleetWorker+secondVersion))
+		out := w.must("deploy", "--independent", w.fleetDir(copies(5, fleetWorker+secondVersion)))
+		id := regexp.MustCompile(`To undo this: perigee rollback '\S+' --fleet (\w+)`).FindStringSubmatch(out)
+		require.NotNil(t, id, out)
+		w.must("deploy", w.jobFile("w02", fleetWorker+fixedVersion))
+		w.must("bounce", "shop/test/w01")
+		requireVersions := func(want ...string) {
+			t.Helper()
+			var got []string
+			for _, name := range []string{"w00", "w01", "w02", "w03", "w04"} {
+				got = append(got, w.job("shop/test/" + name).Spec.Env["V"])
+			}
+			require.Equal(t, want, got)
+		}
+
+		undo := []string{"rollback", "shop/*/*", "--fleet", id[1]}
+		asked := w.run(undo...)
+		require.Equal(t, 2, asked.code)
+		require.Regexp(t, `(?s)w02 \(changed since.*w04 \(created by.*w00.*w01.*Roll back 2 jobs\?`, asked.stderr)
+		w.expect(4, "no job of shop/*/* has a deploy of the fleet", "rollback", "shop/*/*", "--fleet", "typo", "--yes")
+		requireVersions("second", "second", "hotfix", "second", "second")
+		for range 2 {
+			w.must(append(undo, "--yes")...)
+			requireVersions("", "", "hotfix", "second", "second")
+		}
+
+		w.expect(2, "--to is for one job", "rollback", "shop/*/*", "--to", "1", "--yes")
+		w.expect(0, "w04 (no earlier deploy)", "rollback", "shop/*/*", "--yes")
+		requireVersions("", "", "second", "", "second")
+	})
+}
+
+func TestPatterns_ScaleAndRead(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", "--independent", w.fleetDir(copies(2, fleetWorker), []string{fleetBatch}))
+		w.must("deploy", w.jobFile("other", service))
+		w.must("run", "shop/test/w02")
+		const pattern = "shop/*/w*"
+		require.Contains(t, w.run("scale", pattern, "1").stderr, "Scale 2 jobs to 1 instance each?")
+		require.Len(t, regexp.MustCompile(`4/4`).FindAllString(w.must("status", pattern), -1), 2)
+		w.expect(0, "w02 (not a service)", "scale", pattern, "1", "--yes", "--wait")
+		require.Len(t, regexp.MustCompile(`1/1`).FindAllString(w.must("status", pattern), -1), 2)
+
+		for _, command := range [][]string{
+			{"status"}, {"explain"}, {"job", "list"}, {"task", "list"}, {"deploy", "list"}, {"run", "list"},
+		} {
+			out := w.must(append(command, pattern)...)
+			require.Contains(t, out, "shop/test/w02", command)
+			require.NotContains(t, out, "other", command)
+			require.Equal(t, 2, w.run(append(command, "shop/test/[")...).code, command)
+		}
+	})
+}
