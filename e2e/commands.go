@@ -35,7 +35,7 @@ func (w *World) CLI(args ...string) Result {
 	ctx, cancel := context.WithTimeout(w.Ctx, Timeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, Built.Perigee, args...)
-	c.Env = program.Environment(w.URL)
+	c.Env = w.environment()
 	var out, errs bytes.Buffer
 	c.Stdout, c.Stderr = &out, &errs
 	err := c.Run()
@@ -59,7 +59,7 @@ func (w *World) Must(args ...string) string {
 func (w *World) StartCommand(args ...string) *program.Lines {
 	w.Helper()
 	c := BoundedCommand(w, Built.Perigee, args...)
-	c.Env = program.Environment(w.URL)
+	c.Env = w.environment()
 	out := program.NewLines()
 	c.Stdout, c.Stderr = out, out
 	require.NoError(w, program.Detach(c))
@@ -89,7 +89,14 @@ func (w *World) AwaitLine(l *program.Lines, fragment string) string {
 // CLIQuietly runs a command for use in messages.
 func (w *World) CLIQuietly(args ...string) string {
 	c := BoundedCommand(w, Built.Perigee, args...)
-	c.Env = program.Environment(w.URL)
+	c.Env = w.environment()
 	out, _ := c.CombinedOutput()
 	return string(out)
+}
+
+func (w *World) environment() []string {
+	if w.token == "" {
+		return program.Environment(w.URL)
+	}
+	return append(program.Environment(w.URL), "PERIGEE_TOKEN="+w.token)
 }

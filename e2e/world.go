@@ -33,6 +33,7 @@ type World struct {
 	Witness *witness
 	Kind    Kind
 	Cluster *Cluster // for more schedulers
+	token   string
 }
 
 // Begin returns the world of a test that shares the scheduler with others. The test's jobs are removed
@@ -58,12 +59,10 @@ func NewWorld(t *testing.T, url string) *World {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), TestTimeout)
 	t.Cleanup(cancel)
-	c, err := client.New(url, client.WithActor("tester"), client.WithPatience(20*time.Second))
-	require.NoError(t, err)
 	name := strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name()))
 	return &World{
 		T:       t,
-		Client:  c,
+		Client:  newClient(t, url),
 		Ctx:     ctx,
 		URL:     url,
 		Team:    program.UniqueName(name[max(0, len(name)-58):]),
@@ -71,6 +70,17 @@ func NewWorld(t *testing.T, url string) *World {
 		Kind:    PEXFile{},
 		Cluster: &Shared,
 	}
+}
+
+func newClient(t *testing.T, url string, options ...client.Option) *client.Client {
+	c, err := client.New(url, append(options, client.WithActor("tester"), client.WithPatience(20*time.Second))...)
+	require.NoError(t, err)
+	return c
+}
+
+// UseToken makes the world's requests and commands carry a token.
+func (w *World) UseToken(token string) {
+	w.token, w.Client = token, newClient(w.T, w.URL, client.WithToken(token))
 }
 
 // WithScheduler returns the same test's world of another scheduler.

@@ -3,6 +3,7 @@ package program
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,17 +41,25 @@ func PythonImage(t testing.TB, dir string) registrytest.Image {
 // appUser.
 func ImageWithCommands(t testing.TB, paths ...string) registrytest.Image {
 	t.Helper()
+	passwd := fmt.Sprintf("root:x:0:0::/:/bin/sh\napp:x:%d:%d::/srv:/bin/sh\n", appUser, appUser)
+	// Each test gets its own layer: if Mesos pulls two images with a common layer concurrently, the slower pull can
+	// fail.
+	image := registrytest.Image{
+		Programs: map[string]string{}, Files: map[string]string{"/etc/passwd": passwd, "/etc/test": t.Name()}, User: "app",
+	}
+	AddCommands(t, &image, paths...)
+	return image
+}
+
+// AddCommands copies programs of this machine into an image, with their libraries.
+func AddCommands(t testing.TB, image *registrytest.Image, paths ...string) {
+	t.Helper()
 	programs := map[string]string{}
 	for _, path := range paths {
 		programs[path] = testenv.File(t, path)
 	}
 	addLibraries(t, programs)
-	passwd := fmt.Sprintf("root:x:0:0::/:/bin/sh\napp:x:%d:%d::/srv:/bin/sh\n", appUser, appUser)
-	// Each test gets its own layer: if Mesos pulls two images with a common layer concurrently, the slower pull can
-	// fail.
-	return registrytest.Image{
-		Programs: programs, Files: map[string]string{"/etc/passwd": passwd, "/etc/test": t.Name()}, User: "app",
-	}
+	maps.Copy(image.Programs, programs)
 }
 
 // Busybox returns the programs of an image that has only the static /bin/busybox.

@@ -66,10 +66,7 @@ func TestFleet_ChangeOfTheTemplate(t *testing.T) {
 	w.Must(append(deploy, "--detach")...)
 	w.Must(deploy...)
 
-	template := filepath.Join(dir, "worker.yaml")
-	text, err := os.ReadFile(template)
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(template, bytes.Replace(text, []byte(`"100"`), []byte(`"500"`), 1), 0o644))
+	raiseBatch(t, dir)
 	plan := w.CLI(command("plan")...).Stdout
 	require.Equal(t, 1, strings.Count(plan, "100 → 500"), plan)
 	require.Contains(t, plan, "104 jobs: 0 to create, 104 to change, 0 unchanged.")
@@ -104,6 +101,57 @@ func TestFleet_ChangeOfTheTemplate(t *testing.T) {
 		require.Equal(t, job.Job == hotfixed, job.Spec.Env["GITHASH"] == "f1f1f1f", job.Job)
 	}
 	require.Contains(t, w.Must(deploy...), "104 files: 1 deployed, 103 unchanged.")
+}
+
+// The template of 104 workers changes, and each keeps its own build. The rollback of that spares a later hotfix.
+func TestFleet_KeepsEachBuildAndRollsBack(t *testing.T) {
+	t.Parallel()
+	const workers, hotfixed = 104, 100
+	_, standby := startSimulatedPair(t)
+	w, dir := e2e.NewWorld(t, standby.URL), writeWorkers(t, workers)
+	hashOf := func(worker int) string { return fmt.Sprintf("abc%04x", worker) }
+	deployBuild := func(worker int, hash string, flags ...string) {
+		w.Must(append(flags, "deploy", fmt.Sprintf("%s/jobs/%03d.yaml", dir, worker), "--stage=prod", "--yes",
+			"--set=githash="+hash)...)
+	}
+	requireWorkers := func(want func(worker int) (hash, batch string)) {
+		t.Helper()
+		for i := range workers {
+			job := w.GetJob(fmt.Sprintf("analytics/prod/worker-%03d", i))
+			hash, batch := want(i)
+			require.Equal(t, []string{hash, batch, string(api.DeploySucceeded)},
+				[]string{job.Spec.Env["GITHASH"], job.Spec.Env["BATCH"], string(job.LatestDeploy.State)}, job.Job)
+		}
+	}
+	for i := range workers {
+		deployBuild(i, hashOf(i), "--detach=true")
+	}
+	for i := range workers {
+		w.AwaitDeployEnd(fmt.Sprintf("analytics/prod/worker-%03d", i), 1, api.DeploySucceeded)
+	}
+
+	raiseBatch(t, dir)
+	out := w.Must("deploy", filepath.Join(dir, "jobs"), "--independent", "--stage=prod", "--keep-variables", "--yes")
+	require.Contains(t, out, "104 files: 104 deployed.")
+	requireWorkers(func(i int) (string, string) { return hashOf(i), "500" })
+
+	deployBuild(hotfixed, "f1f1f1f")
+	_, undo, _ := strings.Cut(out, "To undo this: perigee ")
+	w.Must(append(strings.Fields(strings.ReplaceAll(undo, "'", "")), "--yes")...)
+	requireWorkers(func(i int) (string, string) {
+		if i == hotfixed {
+			return "f1f1f1f", "500"
+		}
+		return hashOf(i), "100"
+	})
+}
+
+// raiseBatch changes BATCH from 100 to 500 in the template of writeWorkers.
+func raiseBatch(t *testing.T, dir string) {
+	template := filepath.Join(dir, "worker.yaml")
+	text, err := os.ReadFile(template)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(template, bytes.Replace(text, []byte(`"100"`), []byte(`"500"`), 1), 0o644))
 }
 
 // writeWorkers returns a directory with the example's templates, and with workers in jobs/.

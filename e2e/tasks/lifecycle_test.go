@@ -24,6 +24,7 @@ var lifecycleTests = []e2e.Scenario{
 	{Name: "HookHangs", Test: hookHangs},
 	{Name: "RunsWithSidecars", Test: runsWithSidecars},
 	{Name: "OutputsOutliveTheTask", Test: outputsOutliveTheTask},
+	{Name: "EndpointsInAFile", Test: endpointsInAFile},
 }
 
 // guestTests are lifecycleTests that need nested containers, which Docker lacks.
@@ -33,7 +34,9 @@ var guestTests = []e2e.Scenario{
 }
 
 // alsoInImages names the tests that every tier repeats in a container image. The tier All repeats all of them.
-var alsoInImages = []string{"ServiceDeployedFromFile", "SidecarsAndHooks", "WithoutShellAndUsers", "Volumes"}
+var alsoInImages = []string{
+	"ServiceDeployedFromFile", "SidecarsAndHooks", "WithoutShellAndUsers", "Volumes", "EndpointsInAFile",
+}
 
 func TestTasks_OfPEXFiles(t *testing.T) {
 	t.Parallel()
