@@ -23,13 +23,14 @@ import (
 // BenchmarkExecutor_MemoryWhileCheckingHealth reports the resident memory of an executor that has
 // fetched an artifact and makes HTTP health checks: the median and the maximum over the last quarter of the checks.
 func BenchmarkExecutor_MemoryWhileCheckingHealth(b *testing.B) {
-	b.Run("200 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 200, 10*time.Millisecond, false) })
-	b.Run("3000 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 3000, 10*time.Millisecond, false) })
-	b.Run("a minute", func(b *testing.B) { reportMemoryAfterChecks(b, 60, time.Second, false) })
-	b.Run("gRPC readiness too", func(b *testing.B) { reportMemoryAfterChecks(b, 1000, 10*time.Millisecond, true) })
+	b.Run("200 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 200, 10*time.Millisecond, "") })
+	b.Run("3000 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 3000, 10*time.Millisecond, "") })
+	b.Run("a minute", func(b *testing.B) { reportMemoryAfterChecks(b, 60, time.Second, "") })
+	b.Run("gRPC readiness too", func(b *testing.B) { reportMemoryAfterChecks(b, 1000, 10*time.Millisecond, "gRPC") })
+	b.Run("endpoints too", func(b *testing.B) { reportMemoryAfterChecks(b, 200, 10*time.Millisecond, "endpoints") })
 }
 
-func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration, withGRPC bool) {
+func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration, feature string) {
 	var checks atomic.Int64
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 1 {
@@ -51,14 +52,22 @@ func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration, with
 		d.Spec.Ports = []string{"http"}
 		d.Ports["http"] = portOf(b, server.Listener.Addr().String())
 		d.Spec.Health = &api.Health{HTTP: &api.HTTPCheck{Port: "http"}, Interval: api.Duration(interval)}
-		if withGRPC {
+		if feature == "gRPC" {
 			d.Spec.Ready = &api.Ready{GRPC: &api.GRPCCheck{Port: "http"}, Interval: api.Duration(interval)}
 		}
-		r := start(b, d, option{plain: true})
+		scheduler := newEndpointServer(b)
+		if feature == "endpoints" {
+			d.ExecKey, d.Spec.Files = "exec key", withPeers("", nil).Spec.Files
+		}
+		scheduler.send("")
+		r := start(b, d, option{plain: true}, withSchedulers(scheduler.URL))
 		r.awaitHealth(true)
 		var resident []float64
 		for done := range n {
 			r.eventually("another check", func() bool { return checks.Load() > done })
+			if feature == "endpoints" && done%20 == 0 && done < n/2 {
+				scheduler.send(strings.Repeat(fmt.Sprintf("server agent-%d.example.com:31000;\n", done), 1000))
+			}
 			if done >= n*3/4 {
 				resident = append(resident, float64(r.statusKB("VmRSS"))*1024/1e6)
 			}

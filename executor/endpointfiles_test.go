@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -77,13 +76,13 @@ func TestEndpointFiles_AreReplacedAndSignalled(t *testing.T) {
 	r := start(t, d, withSchedulers(s.URL))
 	s.send("a\n")
 	r.awaitHealth(true)
-	require.Equal(t, "a\n", r.file("seen"))
+	r.awaitFile("seen", "a\na\n") // at the start, and for the trial of the signal
 	opened, err := os.Open(filepath.Join(r.sandbox, "peers"))
 	require.NoError(t, err)
 	defer opened.Close()
 
 	s.send("b\n")
-	r.awaitFile("seen", "a\nb\n")
+	r.awaitFile("seen", "a\na\nb\n")
 	old := make([]byte, 2)
 	_, err = opened.Read(old)
 	require.NoError(t, err)
@@ -96,7 +95,7 @@ func TestEndpointFiles_AreReplacedAndSignalled(t *testing.T) {
 	require.Equal(t, "b\n", r.file("peers"))
 	s.send("")
 	s.send("c\n")
-	r.awaitFile("seen", "a\nb\nc\n")
+	r.awaitFile("seen", "a\na\nb\nc\n")
 }
 
 func TestEndpointFiles_CoalesceChangesAndRetryTheCommand(t *testing.T) {
@@ -132,6 +131,31 @@ func TestEndpointFiles_DoNotSignalAProcessThatWouldDie(t *testing.T) {
 	}
 }
 
+// The runtimes of Go and Java catch the signal, only to exit.
+func TestEndpointFiles_AProgramThatExitsOnItsSignalIsNeverReady(t *testing.T) {
+	t.Parallel()
+	s := newEndpointServer(t)
+	r := start(t, withPeers(`trap 'exit 7' HUP; touch up; sleep 1000 & wait`, &api.Reload{Signal: "SIGHUP"}),
+		withSchedulers(s.URL))
+	s.send("a\n")
+	first := r.awaitMatch("a verdict", func(s status) bool {
+		return s.Healthy != nil && *s.Healthy || strings.Contains(s.State, "FAILED")
+	})
+	require.Contains(t, first.Message, "status 7")
+}
+
+func TestEndpointFiles_AChangeDuringSetupIsReloaded(t *testing.T) {
+	t.Parallel()
+	s := newEndpointServer(t)
+	d := withPeers("touch up; exec sleep 1000", &api.Reload{Command: "cp peers config"})
+	d.Spec.Setup = []string{"cp peers config; until grep -q b peers; do sleep 0.05; done"}
+	r := start(t, d, withSchedulers(s.URL))
+	s.send("a\n")
+	r.awaitFile("config", "a\n")
+	s.send("b\n")
+	r.awaitFile("config", "b\n")
+}
+
 func TestEndpointFiles_DelayTheStartUntilASchedulerResponds(t *testing.T) {
 	t.Parallel()
 	s := newEndpointServer(t)
@@ -143,21 +167,4 @@ func TestEndpointFiles_DelayTheStartUntilASchedulerResponds(t *testing.T) {
 	r.agent.kill("task-1", -1)
 	r.await("KILLED")
 	require.NoFileExists(t, filepath.Join(r.sandbox, "up"))
-}
-
-// BenchmarkExecutor_MemoryWithEndpoints reports the resident memory after changes of a file with 1,000 endpoints.
-func BenchmarkExecutor_MemoryWithEndpoints(b *testing.B) {
-	s := newEndpointServer(b)
-	r := start(b, withPeers("touch up; exec sleep 1000", nil), withSchedulers(s.URL), option{plain: true})
-	var resident []float64
-	for i := 0; b.Loop(); i++ {
-		content := strings.Repeat(fmt.Sprintf("server agent-%d.example.com:31000;\n", i), 1000)
-		s.send(content)
-		r.awaitFile("peers", content)
-		resident = append(resident, float64(r.statusKB("VmRSS"))*1024/1e6)
-	}
-	slices.Sort(resident)
-	b.ReportMetric(resident[len(resident)/2], "MB-resident")
-	b.ReportMetric(slices.Max(resident), "MB-resident-max")
-	b.ReportMetric(0, "ns/op")
 }

@@ -63,7 +63,7 @@ func (c *mainChecks) run(ctx context.Context, p *process.Process, fail context.C
 		}
 		check.checker.RunBeside(p)
 		running.Go(func() {
-			reason := check.checker.Run(ctx, func(v health.Verdict) { c.report(check, v) })
+			reason := check.checker.Run(ctx, func(v health.Verdict) { c.report(check, v, p) })
 			if reason != "" {
 				fail(&abortError{message: reason})
 			}
@@ -74,7 +74,7 @@ func (c *mainChecks) run(ctx context.Context, p *process.Process, fail context.C
 
 // report puts the decision into Mesos's healthy field, which the master remembers and all schedulers act on, and the
 // details into the report.
-func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
+func (c *mainChecks) report(check *mainCheck, v health.Verdict, p *process.Process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	check.last, c.isDecided = v, c.isDecided || v.ReportHealth
@@ -89,12 +89,16 @@ func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
 	if c.isDecided {
 		s.Healthy = new(c.health.allowsServing() && c.ready.allowsServing())
 	}
+	becomesReady := c.isDecided && *s.Healthy && !isClosed(c.t.mainReady)
+	if becomesReady && !c.t.survivesSignals(p) {
+		return
+	}
 	c.t.reportStatus(s, api.Report{
 		Phase: api.PhaseRun, Successes: c.health.successes,
 		Failures: c.health.last.Failures, Check: c.health.last.CheckError,
 		ReadyFailures: c.ready.last.Failures, ReadyCheck: c.ready.last.CheckError,
 	})
-	if c.isDecided && *s.Healthy && !isClosed(c.t.mainReady) {
+	if becomesReady {
 		close(c.t.mainReady)
 	}
 	c.t.releaseIdleMemory()

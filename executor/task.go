@@ -366,7 +366,6 @@ func (t *task) runMain(ctx context.Context) outcome {
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
-	t.endpointFiles.withdrawReloads()
 	p, err := t.startMain(main)
 	if err != nil {
 		return t.errorOutcome(ctx, err)

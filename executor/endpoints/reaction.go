@@ -22,14 +22,6 @@ func (r *Reaction) Request() {
 	}
 }
 
-// Withdraw drops the requests so far.
-func (r *Reaction) Withdraw() {
-	select {
-	case <-r.due:
-	default:
-	}
-}
-
 // retries is the backoff after failures. A reload that a starting server has missed should follow soon.
 var retries = retry.Backoff{Min: 250 * time.Millisecond, Max: 5 * time.Second}
 
