@@ -26,7 +26,7 @@ type FileEndpoints struct {
 
 // Reload tells a running process that a file has changed. It has exactly one of its fields.
 type Reload struct {
-	// Signal for the main process: SIGHUP, SIGUSR1, SIGUSR2 or SIGWINCH. It is sent only once the process handles it.
+	// Signal for the main process: SIGHUP, SIGUSR1, SIGUSR2 or SIGWINCH. The program must handle it.
 	Signal string `json:"signal,omitempty" alone:"true" mask:"none"`
 	// A line for `/bin/sh`, which runs beside the main process. It may take a minute, and is retried until it succeeds.
 	Command string `json:"command,omitempty" mask:"text"`

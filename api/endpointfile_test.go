@@ -11,7 +11,7 @@ import (
 )
 
 func validateFiles(files string) error {
-	spec, err := api.ParseSpec([]byte(`{"job":"shop/prod/app","kind":"service","command":"./serve",
+	spec, err := api.DecodeSpec([]byte(`{"job":"shop/prod/app","kind":"service","command":"./serve",
 		"resources":{"cpus":1,"memory":"64MiB"},"files":{` + files + `}}`))
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func TestEndpointFiles_Validation(t *testing.T) {
 		valid + `,"on_change":{"signal":"SIGHUP","command":"x"}`: "either a signal",
 		`"content":"x","on_change":"SIGHUP"`:                     "only a file with endpoints",
 	} {
-		err := validateFiles(`"peers":{`+file+`}`)
+		err := validateFiles(`"peers":{` + file + `}`)
 		if want == "" {
 			require.NoError(t, err, file)
 		} else {

@@ -2,9 +2,11 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
@@ -39,11 +41,12 @@ func (d Deploy) ShownVariables() Variables {
 	if d.Variables == nil {
 		return nil
 	}
-	shown := Variables{}
-	for name, value := range d.Variables.Values {
-		shown[name] = secret.MaskValue(name, value)
-	}
-	return shown
+	return d.Variables.Values.OnScreen(cmp.Or(d.Spec, &Spec{}))
+}
+
+// OnScreen returns the variables of a spec, masked as for a viewer.
+func (v Variables) OnScreen(spec *Spec) Variables {
+	return v.ShownWith(spec, new(spec.WithoutSecrets())).Values
 }
 
 // JobVariables are the variables with which a job runs.
@@ -59,8 +62,12 @@ type JobVariables struct {
 	Deploying bool `json:"deploying,omitempty"`
 }
 
+// maxHarmlessValue is the length of values such as 0.25, 2GiB and false, which a spec may write differently.
+const maxHarmlessValue = 5
+
 // ShownWith returns the variables as somebody may see them who gets shown in place of the spec that they have made. A
-// value is masked like one of env, and also if it is in any of the spec's masked parts.
+// value is masked like one of env, and also if it is in any of the spec's masked parts. So is one that the spec does
+// not show, since it may be the secret of another job with the same template.
 func (v Variables) ShownWith(spec, shown *Spec) *DeployVariables {
 	out := &DeployVariables{Values: Variables{}}
 	whole, _ := json.Marshal(spec) // both have been decoded from JSON
@@ -68,13 +75,18 @@ func (v Variables) ShownWith(spec, shown *Spec) *DeployVariables {
 	isHidden := func(text string) bool {
 		quoted, _ := json.Marshal(text)
 		inJSON := quoted[1 : len(quoted)-1]
-		return text != "" && bytes.Count(visible, inJSON) < bytes.Count(whole, inJSON)
+		timesVisible := bytes.Count(visible, inJSON)
+		isUnused := timesVisible == 0 && len(text) > maxHarmlessValue
+		return isUnused || text != "" && timesVisible < bytes.Count(whole, inJSON)
 	}
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		value := secret.MaskValue(name, v[name])
 		var items []string
-		_ = json.Unmarshal([]byte(v[name]), &items) // if it is a list
-		if value == v[name] && slices.ContainsFunc(append(items, v[name]), isHidden) {
+		isList := strings.HasPrefix(value, "[") && json.Unmarshal([]byte(v[name]), &items) == nil
+		if !isList {
+			items = []string{v[name]}
+		}
+		if value == v[name] && slices.ContainsFunc(items, isHidden) {
 			value = secret.Hidden
 		}
 		out.Values[name] = value
@@ -126,7 +138,8 @@ func (p *problems) checkVariables(at string, v Variables) {
 
 func (p *problems) finishOrigin(variablesSize int, fleet string) error {
 	if variablesSize > MaxVariables {
-		p.add("variables", nil, "have %d bytes, and at most %d are allowed: leave them out", variablesSize, MaxVariables)
+		p.add("variables", nil, "have %d bytes, and at most %d are allowed: leave them out", variablesSize,
+			MaxVariables)
 	}
 	if fleet != "" && !fleetID().MatchString(fleet) {
 		p.add("fleet", strict.Shorten(fleet), "must be up to 64 letters, digits, _, . and -")

@@ -12,10 +12,12 @@ import (
 func TestVariables_HideWhatTheSpecHides(t *testing.T) {
 	spec := &api.Spec{Command: "./app-9f86d08", Env: map[string]string{"DB_PASSWORD": "correct-horse", "A": "staple"}}
 	shown := &api.Spec{Command: spec.Command, Env: map[string]string{"DB_PASSWORD": "***", "A": "***"}}
-	given := api.Variables{"build": "9f86d08", "pw": "correct-horse", "api_token": "unused", "list": `["x","staple"]`}
+	given := api.Variables{"build": "9f86d08", "pw": "correct-horse", "api_token": "unused", "list": `["x","staple"]`,
+		"pg": "of-a-sibling", "cpus": "0.50"}
 	require.Equal(t, &api.DeployVariables{
-		Values: api.Variables{"build": "9f86d08", "pw": "***", "api_token": "***", "list": "***"},
-		Masked: []string{"api_token", "list", "pw"},
+		Values: api.Variables{"build": "9f86d08", "pw": "***", "api_token": "***", "list": "***", "pg": "***",
+			"cpus": "0.50"},
+		Masked: []string{"api_token", "list", "pg", "pw"},
 	}, given.ShownWith(spec, shown))
 }
 
