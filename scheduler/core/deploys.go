@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -163,8 +162,7 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		ds.jobByKey[j.rec.Key] = j
 		ds.emit(&record.Event{Type: "job.created", Job: j.rec.Key, Actor: actor})
 	} else {
-		if isInPlaceChange(j.target(), p.Unit) && maps.Equal(d.rec.Secrets, j.target().rec.Secrets) &&
-			!ds.changesMirror(p.Unit) && !j.isMixed() {
+		if ds.needsNoNewTasks(j, d, p.Unit) {
 			d.rec.Kind, d.rec.Generation = record.DeployKind_DEPLOY_KIND_IN_PLACE, j.target().rec.TaskGeneration()
 			d.class.generation = d.rec.Generation
 		}

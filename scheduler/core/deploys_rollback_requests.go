@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -78,7 +79,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, decision record.Rollback, actor
 	}
 	scheduleWarnings := ds.scheduleWarnings(j, to.class.spec)
 	result := ds.startRollback(j, to, decision.Earlier, op.Notes, actor)
-	result.Warnings = append(result.Warnings, scheduleWarnings...)
+	result.Warnings = slices.Concat(result.Warnings, scheduleWarnings, ds.listerWarnings(j, to.class.spec))
 	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
 	return result, nil
 }
@@ -116,7 +117,9 @@ func (ds *deploys) startRedeployment(
 	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
 	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
 	d.rec.Secrets = again.secrets.Pins()
-	if again.isRepeat && j.canKeepTasksFor(d) {
+	undoesInPlace := again.kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && j.target().rec.IsInPlace() &&
+		ds.needsNoNewTasks(j, d, source.class.unit)
+	if undoesInPlace || again.isRepeat && j.canKeepTasksFor(d) {
 		ds.keepTasksFor(j, d)
 		rec.SkipsStandby = true
 	}
@@ -136,7 +139,7 @@ func (j *job) canKeepTasksFor(d *deploy) bool {
 	return d.runsLike(last) && maps.Equal(d.rec.Secrets, last.rec.Secrets) && j.hasLiveTask(isBack)
 }
 
-// keepTasksFor makes the tasks of a rollback that has stopped count for its repetition. Those in backoff start now.
+// keepTasksFor makes the tasks of the current deploy count for a rollback to the same version. Those in backoff start now.
 func (ds *deploys) keepTasksFor(j *job, d *deploy) {
 	d.rec.Generation = j.target().rec.TaskGeneration()
 	d.class.generation = d.rec.Generation

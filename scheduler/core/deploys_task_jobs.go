@@ -119,9 +119,10 @@ func (j *job) neededByWorkflow(number uint32) bool {
 // maxBreakageWarnings limits the warnings about workflows in one response.
 const maxBreakageWarnings = 20
 
-// breakageWarnings returns warnings about the workflows that a job's new spec, or its removal if spec is nil, would
+// breakageWarnings returns warnings about the others that a job's new spec, or its removal if spec is nil, would
 // break. It names only workflows that the caller may see.
 func (s *state) breakageWarnings(j *job, spec *api.Spec) (warnings []string) {
+	warnings = s.listerWarnings(j, spec)
 	for _, other := range s.dependents[j.rec.Key] {
 		if other == j || other.rec.Removing {
 			continue
@@ -131,7 +132,7 @@ func (s *state) breakageWarnings(j *job, spec *api.Spec) (warnings []string) {
 			if slices.Contains(warnings, warning) {
 				continue
 			}
-			if len(warnings) == maxBreakageWarnings {
+			if len(warnings) >= maxBreakageWarnings {
 				return append(warnings, fmt.Sprintf("more workflows or tasks are affected than these %d",
 					maxBreakageWarnings))
 			}

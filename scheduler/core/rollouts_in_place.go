@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"reflect"
 
 	"github.com/perigee-sched/perigee/api"
@@ -14,6 +15,12 @@ import (
 func isInPlaceChange(d *deploy, u *admit.Unit) bool {
 	return u.Spec.Kind == api.KindService && steps.AllowsInPlace(d.rec) &&
 		equalExcept(*d.class.unit.Full, *u.Full, (*api.Spec).ClearInPlace)
+}
+
+// needsNoNewTasks reports whether the job's tasks can stay for its next deploy d, which has the unit u.
+func (ds *deploys) needsNoNewTasks(j *job, d *deploy, u *admit.Unit) bool {
+	return isInPlaceChange(j.target(), u) && maps.Equal(d.rec.Secrets, j.target().rec.Secrets) &&
+		!ds.changesMirror(u) && !j.isMixed()
 }
 
 // changesSection reports whether a section of the current spec differs from that of the deploy before it, or from that

@@ -84,7 +84,7 @@ func beginWithResources(
 			})
 		},
 		Core:    core.Config{Overhead: executors.Overhead(), Policy: admit.Policy{DefaultUser: "nobody"}},
-		Elected: core.Elected{Scheduler: "bench", Incarnation: "b1x7"}})
+		Elected: core.Elected{Scheduler: "bench", Incarnation: "b1x7", Secret: []byte("a secret of this benchmark")}})
 	s, err := httpapi.New(httpapi.Options{
 		Scheduler: w.engine, Cluster: "bench", Log: quiet, Metrics: prometheus.NewRegistry(),
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/executor/endpoints"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -58,7 +59,7 @@ func measureEndpointFiles(b *testing.B, instances int) {
 			Request: api.EndpointFilesRequest{
 				Task: e.Task, Key: api.EndpointFilesKey(core.ExecKey(w.engine.View().Cluster(), e.Task))},
 			FindLeader: func(context.Context, bool) (string, error) { return w.url, nil },
-			OnError:    func(err error) { b.Error(err) },
+			OnError:    func(err error) { b.Error(err); cancel() },
 			OnUpdate: func(u api.EndpointFileUpdate) {
 				select {
 				case arrivals <- arrival{time.Now(), strings.Count(u.Content, "\n")}:
@@ -81,10 +82,13 @@ func measureEndpointFiles(b *testing.B, instances int) {
 		return took
 	}
 	await(time.Now(), instances)
+	c, err := client.New(w.url)
+	require.NoError(b, err)
 	var took []time.Duration
 	for n := instances + 1; b.Loop(); n++ {
 		began := time.Now()
-		w.send("POST", "/v1/jobs/web/prod/app/scale", fmt.Sprintf(`{"instances":%d}`, n))
+		_, err := c.ScaleJob(ctx, "web/prod/app", n, client.WriteOptions{})
+		require.NoError(b, err)
 		took = append(took, await(began, n)...)
 	}
 	slices.Sort(took)

@@ -34,7 +34,7 @@ func (s *Finder) endpointProblems(v *engine.View, r *record.Job, f *endpointFact
 		return all
 	}
 	specOf := func(job string) *api.Spec {
-		if other := v.Job(job); other != nil {
+		if other := v.Job(job); other != nil && !other.Removing {
 			if p := s.Specs.Get(v.Deploy(job, other.Deploy)); p != nil {
 				return &p.Spec
 			}
