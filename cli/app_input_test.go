@@ -70,7 +70,9 @@ func TestListsOfMoreThanAPage(t *testing.T) {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(map[string]any{"items": make([]struct{}, limit), "next": "more"})
+		_ = json.NewEncoder(w).Encode(map[string]any{
+			"job": "web/prod/a", "items": make([]struct{}, limit), "next": "more",
+		})
 	}))
 	t.Cleanup(s.Close)
 	for _, verb := range [][]string{{"run", "list", "web/prod/a"}, {"deploy", "list", "web/prod/a"}, {"deploy-group", "list"}} {

@@ -63,7 +63,7 @@ func argCountError(c *cobra.Command, args []string) error {
 	}
 	synopsis := strings.Join(append([]string{c.CommandPath()}, names...), " ")
 	if len(args) < needed {
-		return exit.Usagef("%s is missing: write `%s`", names[len(args)], synopsis)
+		return exit.Usagef("%s is missing: write `%s`", strings.TrimSuffix(names[len(args)], "..."), synopsis)
 	}
 	extra := args[len(names)]
 	if c.HasSubCommands() && len(names) == 0 {

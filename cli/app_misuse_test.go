@@ -17,9 +17,9 @@ func TestMisuse(t *testing.T) {
 	for typed, message := range map[string]string{
 		"scale web/prod/shop": "INSTANCES is missing: write `perigee scale JOB INSTANCES`\n" +
 			"`perigee scale --help` shows its usage",
-		"logs":                            "JOB[/INSTANCE|/RUN]|TASK... is missing",
+		"logs":                            "JOB[/INSTANCE|/RUN]|TASK is missing",
 		"skip-health web/prod/shop":       "--for or --off is missing",
-		"describe job web/prod/shop":      "unexpected argument \"web/prod/shop\": write `perigee status [JOB]`",
+		"describe job web/prod/shop":      "\"job\" is not a job: write it as team/stage/name",
 		"run web/prod/sum to=3":           "a parameter is written --param to=3",
 		"history task list web/prod/shop": "write --job web/prod/shop",
 		"history web/prod/shop":           "`perigee history task list --job web/prod/shop`",

@@ -170,6 +170,7 @@ func groupTooLarge(subject string, jobs int, advice string) error {
 // deployTogether deploys all jobs with one request.
 func (d *submission) deployTogether(ctx context.Context, a *app) error {
 	c, m, f, jobs := d.client, d.manifest, d.flags, d.manifest.Jobs
+	warnOfUnstored(a.output, jobs)
 	if err := f.checkKept(jobs); err != nil {
 		return err
 	}

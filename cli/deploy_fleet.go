@@ -99,6 +99,9 @@ func deployFleet(ctx context.Context, a *app, d *submission) error {
 	if d.flags.resume && f.files[0].State == fleet.Unchanged { // the flag is for one job
 		f.files[0].State = fleet.NotStarted
 	}
+	for _, file := range f.files {
+		warnOfUnstored(a.output, file.jobs)
+	}
 	f.run(ctx)
 	return f.report(ctx)
 }

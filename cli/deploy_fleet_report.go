@@ -108,7 +108,7 @@ func (d *fleetDeploy) printSummary(r fleetReport) {
 	}
 	d.printf("\n%s: %s.\n", english.Count(len(d.files), "file"), strings.Join(counts, ", "))
 	if pattern := d.changedPattern(); pattern != "" {
-		d.printf("To undo this: perigee rollback '%s' --fleet %s\n", pattern, d.flags.fleet)
+		d.printf("To return to the earlier versions: perigee rollback '%s' --fleet %s\n", pattern, d.flags.fleet)
 	}
 }
 

@@ -127,7 +127,9 @@ func (s *fleetStart) files(m *config.Manifest, flags *deployFlags) (files []*fle
 	for _, j := range m.Jobs {
 		own := fileOf[j.Spec.Job]
 		for _, upstream := range j.Upstreams() {
-			if other, ok := fileOf[upstream]; ok && other != own {
+			other, isInFleet := fileOf[upstream]
+			closesCycle := j.Spec.Kind == api.KindService && other > own // services may name each other
+			if isInFleet && other != own && !closesCycle {
 				files[own].Needs = append(files[own].Needs, other)
 				files[other].isNeeded = true
 			}

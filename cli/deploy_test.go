@@ -81,7 +81,7 @@ func TestDeploy_ExitStatuses(t *testing.T) {
 		require.Equal(t, want, code, "%s: %s%s", state, out, errs)
 		require.Contains(t, r.lastWrite(), "POST /v1/jobs/web/devel/hello/deploys ")
 		require.Contains(t, r.lastWrite(),
-			`"author":"jenkins","message":"build 41","links":{"build":"https://ci/41"},"replace":true,"resume":true`)
+			`"author":"jenkins","message":"build 41","links":{"build":"https://ci/41"},"variables":{},"replace":true,"resume":true`)
 		require.Equal(t, []string{"build-41"}, r.keys)
 		require.Contains(t, out, "deploy 4 of web/devel/hello: rolling, 2 instances")
 		if state == api.DeploySucceeded {

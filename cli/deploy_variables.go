@@ -10,7 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
-	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/cli/exit"
 	"github.com/perigee-sched/perigee/cli/paging"
 	"github.com/perigee-sched/perigee/cli/recall"
@@ -64,6 +63,15 @@ func jobsWithVariables(ctx context.Context, c *client.Client, team, stage string
 	})
 }
 
+// warnOfUnstored warns if the variables of jobs that are deployed with one request are too large to store.
+func warnOfUnstored(o *output, jobs []config.Job) {
+	if recall.ToStore(jobs) == nil {
+		o.warn(fmt.Sprintf("the variables of %s take more than %s, so they are not stored: for --keep-variables and "+
+			"--variables-from, move large values into files", english.ListFunc(jobs, maxJobsNamed,
+			func(j config.Job) string { return j.Spec.Job }), api.Bytes(api.MaxVariables)))
+	}
+}
+
 // checkKept returns an error if the variables that some jobs keep would undo a deploy in progress.
 func (f *deployFlags) checkKept(jobs []config.Job) error {
 	for i := 0; i < len(jobs) && !f.replace; i++ {
@@ -77,8 +85,16 @@ func (f *deployFlags) checkKept(jobs []config.Job) error {
 // maskedValues returns the values of a job's variables, with secrets masked.
 func maskedValues(j *config.Job) []config.Value {
 	values := slices.Clone(j.Values)
+	if len(values) == 0 {
+		return nil
+	}
+	texts := api.Variables{}
+	for _, v := range values {
+		texts[v.Name] = v.Text
+	}
+	shown := texts.OnScreen(&j.Spec)
 	for i, v := range values {
-		values[i].Text = secret.MaskValue(v.Name, v.Text)
+		values[i].Text = shown[v.Name]
 	}
 	return values
 }

@@ -106,3 +106,39 @@ func TestVariables_OfAJobWithoutAnyAreKnown(t *testing.T) {
 		require.Empty(t, w.deploy("shop/test/app", 1).Variables.Values)
 	})
 }
+
+func TestVariables_AreMaskedOnScreens(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		file := w.jobFile("app", pairOf(service+"variables: {pg: none}\nenv: {DB_PASSWORD: '${pg}'}\n",
+			service+"variables: {pg: none}\n"))
+		w.must("deploy", file, "--set=pg=correct-horse")
+		for _, command := range [][]string{
+			{"plan", file, "--keep-variables"}, {"plan", file, "--set=pg=correct-horse", "-o", "json"},
+			{"deploy", "show", "shop/test/app"}, {"deploy", "show", "shop/test/app-b"},
+		} {
+			out := w.must(command...)
+			require.Contains(t, out, "***", command)
+			require.NotContains(t, out, "correct-horse", command)
+		}
+	})
+}
+
+func TestVariables_DoNotMoveARelativeArtifact(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		file := w.jobFile("app", service+"variables: {build: {required: true}}\nartifacts: [{uri: '${build}'}]\n")
+		w.must("deploy", file, "--set=build=file://./doc.go")
+		w.expect(3, "whose directory is unknown", "deploy", file, "--keep-variables")
+	})
+}
+
+func TestIndependent_DeploysADatabaseBeforeItsMigration(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		dir := w.fleetDir([]string{service + "update: {before: ./migrate}\n" +
+			"files: {db: {endpoints: {service: shop/test/w01, port: sql, line: $(HOST)}}}\n",
+			oversized(fleetWorker) + "ports: [sql]\n"})
+		w.expect(10, "2 files: 1 failed, 1 not started.", "deploy", "--independent", dir)
+	})
+}

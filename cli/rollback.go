@@ -46,7 +46,8 @@ Exit status: 0 once the instances are back, otherwise that of a deploy. If someb
 changes the job while you are asked, nothing happens, and the status is 13.` + bulkHelp + `
 
 --fleet undoes one perigee deploy --independent, which prints the ID. It leaves out the jobs
-that this has not changed, has created, or that somebody has deployed since.`,
+that this has not changed, has created, or that somebody has deployed since. Like any
+rollback, it keeps the numbers of instances.`,
 		Example: "  perigee rollback web/prod/checkout\n  perigee rollback web/prod/checkout --to 12 --yes\n" +
 			"  perigee rollback 'web/prod/*' --fleet 3f9c2ab417e0",
 		ValidArgsFunction: completeJobs(a),

@@ -15,7 +15,7 @@ func TestRollback_UndoesAFleet(t *testing.T) {
 		w.must("deploy", "--independent", w.fleetDir(copies(4, fleetWorker)))
 		w.must("deploy", w.jobFile("w03", fleetWorker+secondVersion))
 		out := w.must("deploy", "--independent", w.fleetDir(copies(5, fleetWorker+secondVersion)))
-		id := regexp.MustCompile(`To undo this: perigee rollback '\S+' --fleet (\w+)`).FindStringSubmatch(out)
+		id := regexp.MustCompile(`To return to the earlier versions: perigee rollback '\S+' --fleet (\w+)`).FindStringSubmatch(out)
 		require.NotNil(t, id, out)
 		w.must("deploy", w.jobFile("w02", fleetWorker+fixedVersion))
 		w.must("bounce", "shop/test/w01")
@@ -64,6 +64,19 @@ func TestPatterns_ScaleAndRead(t *testing.T) {
 			require.Contains(t, out, "shop/test/w02", command)
 			require.NotContains(t, out, "other", command)
 			require.Equal(t, 2, w.run(append(command, "shop/test/[")...).code, command)
+		}
+	})
+}
+
+func TestRollback_UndoesFleetsOneAfterTheOther(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		for _, version := range []string{"", secondVersion, fixedVersion} {
+			w.must("deploy", "--independent", w.fleetDir(copies(1, fleetWorker+version)))
+		}
+		for i, want := range []string{"second", ""} {
+			w.must("rollback", "shop/*/*", "--yes", "--fleet", w.deploy("shop/test/w00", uint32(3-i)).Fleet)
+			require.Equal(t, want, w.job("shop/test/w00").Spec.Env["V"])
 		}
 	})
 }

@@ -109,6 +109,11 @@ func (b *builder) expandString(n *strict.Node, p *fieldPath) *strict.Node {
 	}
 	if out.Kind == strict.String && (p.isArtifactField("uri") || p.isArtifactField(checksumField)) {
 		if uri := absoluteURI(out.Text, dir); uri != out.Text {
+			if dir == unknownDir {
+				b.fail(n.At, p.String(), "is the relative path %s from an earlier deploy, whose directory is unknown: "+
+					"give the variable a value with --set", out.Text)
+				return out
+			}
 			b.budget.charge(len(uri))
 			clone := *out
 			clone.Text, out = uri, &clone

@@ -46,7 +46,7 @@ func (s *session) manifest() (*Manifest, error) {
 	return &Manifest{Jobs: jobs, Pools: s.pools, Ignored: s.ignored}, nil
 }
 
-// upstreamFirst orders jobs so that each workflow follows the jobs that it waits for or runs.
+// upstreamFirst orders jobs so that each follows its Upstreams, except in a cycle.
 func upstreamFirst(jobs []Job) (ordered []Job) {
 	pending := map[string][]Job{} // duplicates are reported later
 	for _, j := range jobs {
@@ -69,8 +69,13 @@ func upstreamFirst(jobs []Job) (ordered []Job) {
 	return ordered
 }
 
-// Upstreams returns the jobs that a workflow waits for or runs.
+// Upstreams returns the jobs that a workflow waits for or runs, and the services that update.before may connect to.
 func (j *Job) Upstreams() (names []string) {
+	if j.Spec.Before() != nil {
+		for _, path := range j.Spec.EndpointFiles() {
+			names = append(names, j.Spec.Files[path].Endpoints.Service)
+		}
+	}
 	for _, upstream := range j.Spec.After {
 		names = append(names, upstream.Job)
 	}

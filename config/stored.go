@@ -9,6 +9,9 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
+// unknownDir is the base directory of a stored value, which no path can name.
+const unknownDir = "\x00"
+
 // Stored has the variables of an earlier deploy, for a job to take.
 type Stored struct {
 	api.DeployVariables
@@ -89,7 +92,7 @@ func (b *builder) given(v *variable) (o override, isGiven bool, problem string) 
 				s.Origin, v.name)
 		case isStored:
 			node := &strict.Node{Kind: strict.String, Plain: true, Text: text}
-			return override{node: node, flag: s.Origin, origin: s.Origin, dir: ".", isStored: true}, true, ""
+			return override{node: node, flag: s.Origin, origin: s.Origin, dir: unknownDir, isStored: true}, true, ""
 		}
 	}
 	return o, false, ""

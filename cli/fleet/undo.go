@@ -58,7 +58,7 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 		return alreadyBack
 	}
 	back := lastWorking(earlier)
-	if i := slices.IndexFunc(newestFirst[:last], isForeign); i >= 0 {
+	if i := slices.IndexFunc(newestFirst[:last], isForeign); i >= 0 && !hasReturnedTo(newestFirst[i], own[0]) {
 		return afterChange(newestFirst[i], back)
 	}
 	isDefaultTarget := func(d api.Deploy) bool { return d.Number == job.RollbackTo && d.Digest == back.Digest }
@@ -75,6 +75,11 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 		return Return{To: job.RollbackTo} // which may be a bounce of it, or reverse a deploy in progress
 	}
 	return Return{To: back.Number}
+}
+
+// hasReturnedTo reports whether a change has only rolled a job back to a deploy's spec.
+func hasReturnedTo(change, d api.Deploy) bool {
+	return change.Kind == api.DeployOfRollback && change.State == api.DeploySucceeded && change.Digest == d.Digest
 }
 
 // lastWorking returns the deploy whose spec a job had last among some, the newest first, and that has not failed. It

@@ -71,12 +71,12 @@ func storedOf(key string, job *api.Job) config.Stored {
 	stored := config.Stored{Stage: api.JobKey(key).Stage()}
 	switch {
 	case job == nil:
-		stored.Unknown = fmt.Sprintf("there is no job %s that you may see: deploy it first", key)
+		stored.Unknown = fmt.Sprintf("there is no job %s that you may see: deploy it, or get a role in its stage", key)
 	case job.Variables.Deploy == 0:
 		stored.Unknown = fmt.Sprintf("no deploy of %s has succeeded: deploy it with --set first", key)
 	case job.Variables.Successful == nil:
 		stored.Unknown = fmt.Sprintf("deploy %d of %s has stored no variables: deploy that job once with the values "+
-			"that it has, which restarts nothing", job.Variables.Deploy, key)
+			"that it has", job.Variables.Deploy, key)
 	default:
 		stored.DeployVariables = *job.Variables.Successful
 		stored.Origin = fmt.Sprintf("deploy %d of %s", job.Variables.Deploy, key)
@@ -110,7 +110,8 @@ func (s *Source) CheckUndisturbed(j *config.Job) error {
 		return nil
 	}
 	next, current := kept.Variables.Requested, kept.Variables.Successful
-	if next != nil && (maps.Equal(next.Values, j.Given()) || current != nil && maps.Equal(next.Values, current.Values)) {
+	isNext := func(v api.Variables) bool { return next != nil && maps.Equal(next.Values, v) }
+	if isNext(j.Given()) || current != nil && isNext(current.Values) {
 		return nil
 	}
 	return &exit.Error{Code: exit.Conflict, Err: fmt.Errorf("%s has a deploy with other variables in progress: "+

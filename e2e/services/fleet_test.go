@@ -136,7 +136,7 @@ func TestFleet_KeepsEachBuildAndRollsBack(t *testing.T) {
 	requireWorkers(func(i int) (string, string) { return hashOf(i), "500" })
 
 	deployBuild(hotfixed, "f1f1f1f")
-	_, undo, _ := strings.Cut(out, "To undo this: perigee ")
+	_, undo, _ := strings.Cut(out, "To return to the earlier versions: perigee ")
 	w.Must(append(strings.Fields(strings.ReplaceAll(undo, "'", "")), "--yes")...)
 	requireWorkers(func(i int) (string, string) {
 		if i == hotfixed {
