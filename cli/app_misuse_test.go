@@ -15,7 +15,7 @@ func TestMisuse(t *testing.T) {
 	t.Parallel()
 	r := newSampleAPI(t)
 	for typed, message := range map[string]string{
-		"scale web/prod/shop": "INSTANCES is missing: write `perigee scale JOB INSTANCES`\n" +
+		"scale web/prod/shop": "INSTANCES is missing: write `perigee scale JOB... INSTANCES`\n" +
 			"`perigee scale --help` shows its usage",
 		"logs":                            "JOB[/INSTANCE|/RUN]|TASK is missing",
 		"skip-health web/prod/shop":       "--for or --off is missing",

@@ -38,6 +38,8 @@ stop: {grace: 0s}
 
 // exampleVariables has the required variables of example files.
 var exampleVariables = map[string][]string{
+	"app.yaml":     {"build=v1"},
+	"shop.yaml":    {"build=v1"},
 	"workers.yaml": {"githash=9f86d08"},
 	"test.yaml":    {"source=file:///srv/source.tar.gz", "sha256=" + strings.Repeat("a", 64)},
 }
@@ -75,8 +77,12 @@ func TestEdit_AcceptsUnchangedJobs(t *testing.T) {
 		kinds[spec.Kind] = true
 		// Deploys look up images and artifacts, and this test has no servers for them.
 		spec.Image, spec.User, spec.Command = "", "", cmp.Or(spec.Command, spec.Image)
-		spec.PortMappings, spec.Files = nil, nil // they need the image
-		spec.Identity = nil                      // it needs an issuer
+		spec.PortMappings, spec.Files, spec.Args = nil, nil, nil // they need the image
+		spec.Identity = nil                                      // it needs an issuer
+		spec.Secrets = nil                                       // they must exist
+		for i, v := range spec.Volumes {
+			spec.Volumes[i].Path = filepath.Base(v.Path) // only an image has absolute ones
+		}
 		for i := range spec.Artifacts {
 			spec.Artifacts[i].URI = "file:///srv/" + spec.Artifacts[i].FileName()
 		}

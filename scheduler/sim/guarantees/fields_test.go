@@ -16,8 +16,9 @@ import (
 // irrelevantFields has the fields of a spec that no setting varies, by reason. A section stands for all its fields.
 var irrelevantFields = map[string][]string{
 	"it identifies the service": {"job", "kind"},
+	"it only admits other jobs": {"dependents"},
 	"it has no effect":          {"announce.wait"},
-	"a service cannot have it": {"auto_memory", "tasks", "dependents", "schedule", "parameters", "retries", "timeout",
+	"a service cannot have it": {"auto_memory", "tasks", "schedule", "parameters", "retries", "timeout",
 		"max_running", "isolation", "resources.max", "after.job", "after.interval", "after_cleanup"},
 	"core only passes it on to the executor": {"setup", "entrypoint", "args", "workdir", "init", "hostname", "dns",
 		"extra_hosts", "read_only_root", "shm_size", "ulimits", "drop_capabilities", "logs", "stop.signal",

@@ -132,6 +132,7 @@ func (s setting) makeDraft(spec fields, f jobFile) {
 	for _, name := range []string{"announce", "autoscale", "availability", "balancer", "metrics", "owners"} {
 		delete(spec, name)
 	}
+	spec["dependents"] = []string{"other/*/*"}
 	if !s.service.isPerAgent {
 		spec["instances"] = f.instances
 	}
