@@ -26,7 +26,15 @@ var fieldValues = map[string]func(s size) object{
 	"containerizer": inImage(fixed(`{"containerizer": "mesos"}`)),
 	"artifacts":     func(s size) object { return object{"artifacts": s.list(`{"uri": "file:///~/#"}`)} },
 	"files": func(s size) object {
-		return object{"files": s.table("f#", `{"template": true, "content": "`+placeholders+`~"}`)}
+		files := s.table("f#", `{"template": true, "content": "`+placeholders+`~"}`)
+		listing := func(format, text string, reload object) object {
+			return object{"endpoints": object{"service": "heavy/prod/db", "port": "sql", format: text},
+				"on_change": reload}
+		}
+		files["e1"] = listing("template", "nginx", object{"signal": "SIGHUP"})
+		files["e2"] = listing("line", "$(HOST)", object{"command": "./reload"})
+		files["e3"] = listing("line", "$(PORT)", object{"args": []string{"./reload"}})
+		return object{"files": files}
 	},
 	"setup":         func(s size) object { return object{"setup": s.list(`"~"`)} },
 	"command":       func(s size) object { return object{"command": strings.Repeat("a=b ", 16*s.n)} },
