@@ -244,7 +244,7 @@ func awaitQuietly(
 	if err != nil {
 		return err
 	}
-	end.Spec = nil
+	end.Spec, end.Variables = nil, nil // they may have passwords
 	if err := o.show(end, nil); err != nil {
 		return err
 	}

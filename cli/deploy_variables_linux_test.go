@@ -121,6 +121,7 @@ func TestVariables_AreMaskedOnScreens(t *testing.T) {
 			require.Contains(t, out, "***", command)
 			require.NotContains(t, out, "correct-horse", command)
 		}
+		require.NotContains(t, w.must("bounce", "shop/*/*", "--yes", "-o", "json"), "correct-horse")
 	})
 }
 
