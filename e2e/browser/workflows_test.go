@@ -48,9 +48,7 @@ tasks:
 	b.AwaitText("files\t[\"a\",\"b\"]")
 	b.Do("run again from there", chromedp.Click(`dialog a[href*="do/again"]`))
 	b.AwaitText("Runs again: extract, load, report.")
-	b.Do("choose another task", chromedp.SetValue("dialog select", "load"),
-		chromedp.Evaluate[chromedp.Void](
-			`document.querySelector('dialog select').dispatchEvent(new Event('change', {bubbles: true}))`))
+	b.Fill("from", "load")
 	b.AwaitText("Runs again: load, report. Keeps the results of extract.")
 
 	w.Must("deploy", definition("true"))
@@ -121,8 +119,8 @@ tasks:
 		chromedp.Evaluate[chromedp.Void](fmt.Sprintf(choose, 2, true)))
 	require.Equal(t, 3, b.Count(".matrix input:checked"))
 	b.Click("Run again")
-	b.AwaitText("Runs again in 3 runs: count, mail.")                    // all have succeeded
-	b.Do("choose a task", chromedp.SetValue("main [name=from]", "mail")) // a choice shows its preview by itself
+	b.AwaitText("Runs again in 3 runs: count, mail.") // all have succeeded
+	b.Fill("from", "mail")                            // a choice shows its preview by itself
 	b.AwaitText("Runs again in 3 runs: mail. Keeps the results of count.")
 	b.Do("run again", chromedp.Click("main button.primary"))
 	b.AwaitText("Started 3 runs.")
@@ -205,9 +203,7 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 	b.AwaitText("transform failed")
 	b.Click("Retry failures")
 	b.AwaitText("drop ran afterwards and may have deleted them")
-	b.Do("choose", chromedp.SetValue(`dialog select[name="after_cleanup"]`, "keep them"),
-		chromedp.Evaluate[chromedp.Void](`document.querySelector('dialog select[name="after_cleanup"]')`+
-			`.dispatchEvent(new Event('change', {bubbles: true}))`))
+	b.Fill("after_cleanup", "keep them")
 	b.AwaitText("For 2026-01-05 02:30 CET.")
 	b.AwaitText("Keeps 2 items of transform.")
 	b.Do("rerun", chromedp.Click("dialog button.primary"))
@@ -216,7 +212,7 @@ func TestUI_NamesTheFailedItem(t *testing.T) {
 	require.Regexp(t, `(?s)Items.*transform\[apac\]\s+failed.*transform\[emea\]\s+succeeded\s+kept`, b.Text())
 	b.Click("Mark as succeeded")
 	b.Fill("values", "rows=42")
-	b.Do("choose", chromedp.SetValue(`dialog select[name="after_cleanup"]`, "keep them"))
+	b.Fill("after_cleanup", "keep them")
 	b.Do("mark", chromedp.Click("dialog [data-acts]"))
 	b.AwaitText("Marked transform as succeeded.")
 	b.AwaitText("marked as succeeded by")

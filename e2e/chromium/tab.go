@@ -3,14 +3,17 @@ package chromium
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
@@ -70,9 +73,26 @@ func (b *Tab) Do(desc string, steps ...chromedp.Action[chromedp.Void]) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Ctx, e2e.Timeout)
 	defer cancel()
-	if err := chromedp.Do(ctx, steps...); err != nil {
-		require.NoError(b, err, "%s; the page says:\n%s", desc, b.describe())
+	for _, step := range steps {
+		err := chromedp.Do(ctx, step)
+		for isStaleElement(err) {
+			err = chromedp.Do(ctx, step)
+		}
+		if err != nil {
+			require.NoError(b, err, "%s; the page says:\n%s", desc, b.describe())
+		}
 	}
+}
+
+// isStaleElement reports whether a step had no effect, because a live part of the page replaced the element that the
+// step had just found.
+func isStaleElement(err error) bool {
+	e, ok := errors.AsType[*cdproto.Error](err)
+	return ok && slices.Contains(staleElementErrors, e.Message)
+}
+
+var staleElementErrors = []string{
+	"Could not find node with given id", "No node with given id found", "Node is detached from document",
 }
 
 // Open loads a page. It first waits for a form that is being sent, whose redirect would abort that.
@@ -133,6 +153,7 @@ func (b *Tab) Click(text string) {
 	b.Do("click "+text, chromedp.Click(at))
 }
 
+// Fill sets a field of a form. A choice requests its preview at once, which replaces the form.
 func (b *Tab) Fill(name, value string) {
 	b.Helper()
 	at := fmt.Sprintf(`dialog [name=%q], main [name=%q]`, name, name)
