@@ -33,6 +33,8 @@ type endpointFiles struct {
 	problems endpoints.Problems
 	writes   *endpoints.Reaction
 
+	lastSignal atomic.Pointer[sentSignal]
+
 	ctx     context.Context
 	cancel  context.CancelFunc
 	workers sync.WaitGroup

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -141,7 +142,38 @@ func TestEndpointFiles_AProgramThatExitsOnItsSignalIsNeverReady(t *testing.T) {
 	first := r.awaitMatch("a verdict", func(s status) bool {
 		return s.Healthy != nil && *s.Healthy || strings.Contains(s.State, "FAILED")
 	})
-	require.Contains(t, first.Message, "status 7")
+	require.Regexp(t, "status 7.* on the SIGHUP of on_change", first.Message)
+}
+
+func TestEndpointFiles_AServiceWithoutChecksGetsItsSignalBeforeItIsReady(t *testing.T) {
+	t.Parallel()
+	launch := func(t *testing.T, trap string, readyAfter time.Duration) *run {
+		s := newEndpointServer(t)
+		d := withPeers("trap '"+trap+"' HUP; while :; do sleep 1000 & wait; done", &api.Reload{Signal: "SIGHUP"})
+		d.Spec.Health, d.Spec.Ready = nil, &api.Ready{After: new(api.Duration(readyAfter))}
+		r := start(t, d, withSchedulers(s.URL))
+		s.send("a\n")
+		return r
+	}
+	t.Run("it exits", func(t *testing.T) {
+		t.Parallel()
+		r := launch(t, "exit 7", 3*time.Second)
+		r.await("RUNNING")
+		require.Regexp(t, "status 7.* on the SIGHUP of on_change", r.await("FAILED").Message)
+	})
+	t.Run("it exits, and would be ready at once", func(t *testing.T) {
+		t.Parallel()
+		first := launch(t, "exit 7", 0).awaitMatch("a verdict", func(s status) bool {
+			return strings.Contains(s.State, "RUNNING") || strings.Contains(s.State, "FAILED")
+		})
+		require.Contains(t, first.Message, "on the SIGHUP of on_change")
+	})
+	t.Run("it reloads", func(t *testing.T) {
+		t.Parallel()
+		r := launch(t, "cat peers >> seen", 0)
+		r.await("RUNNING")
+		r.awaitFile("seen", "a\n")
+	})
 }
 
 func TestEndpointFiles_AChangeDuringSetupIsReloaded(t *testing.T) {

@@ -50,31 +50,6 @@ func (e *endpointFiles) reloadFor(spec *api.Reload) *reload {
 	return r
 }
 
-// survivesSignals sends the signals of on_change to the main process p once, before it first counts as ready. Whether a
-// program in Go or Java handles a signal shows only then. If it does not, a deploy should fail, and not a later
-// change of endpoints end all instances at once.
-func (t *task) survivesSignals(p *process.Process) bool {
-	if t.endpointFiles == nil || t.definition.Spec.Kind != api.KindService {
-		return true
-	}
-	isSent := false
-	for _, r := range t.endpointFiles.reloads {
-		if signal, isSignal := process.ParseSignal(r.Signal); isSignal && p.SignalHandlers(signal) {
-			log.Printf("sent %s, to check that the program survives its on_change", r.Signal)
-			isSent = true
-		}
-	}
-	if !isSent {
-		return true
-	}
-	select {
-	case <-p.Done():
-		return false
-	case <-time.After(reloadInterval):
-		return true
-	}
-}
-
 // reloadDelay returns the longest time for which a new main process gets no reload.
 func reloadDelay(spec *api.Spec) time.Duration {
 	if spec.Health != nil || spec.Ready == nil || spec.Ready.HasCheck() {
@@ -83,7 +58,7 @@ func reloadDelay(spec *api.Spec) time.Duration {
 	return min(max(spec.Ready.After.Std(), reloadInterval), startupTime)
 }
 
-// runReloads tells the main process p of changed files until ctx is done. template is for commands beside it.
+// runReloads reloads the main process p after changes of its files, until ctx is done. template is for commands beside it.
 func (t *task) runReloads(ctx context.Context, template process.Command, p *process.Process) {
 	select {
 	case <-t.mainReady:
@@ -113,7 +88,7 @@ func (t *task) runReloads(ctx context.Context, template process.Command, p *proc
 
 func (t *task) reload(ctx context.Context, r *api.Reload, c process.Command, p *process.Process) error {
 	if signal, isSignal := process.ParseSignal(r.Signal); isSignal {
-		if !p.SignalHandlers(signal) {
+		if !t.endpointFiles.sendSignal(p, signal) {
 			return fmt.Errorf("the main process does not handle %s, which would end it", r.Signal)
 		}
 		log.Printf("sent %s", r.Signal)

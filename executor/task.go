@@ -376,10 +376,12 @@ func (t *task) runMain(ctx context.Context) outcome {
 	}
 	log.Printf("started process %d as %s", p.Pid, t.user.Name)
 	defer t.serveExec(beside(main, p))()
-	t.report(agent.Running, api.Report{Phase: api.PhaseRun}, "")
+	var checks sync.WaitGroup
+	if t.timeSignalTrial(ctx, p, checks.Go) {
+		t.report(agent.Running, api.Report{Phase: api.PhaseRun}, "")
+	}
 	t.programCopy.Go(t.cacheProgram)
 	t.releaseIdleMemory()
-	var checks sync.WaitGroup
 	checks.Go(func() { mainChecks.run(ctx, p, fail) })
 	if t.endpointFiles != nil {
 		checks.Go(func() { t.runReloads(ctx, beside(main, p), p) })
@@ -387,7 +389,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	if len(t.volumes) > 0 {
 		checks.Go(func() { t.watchVolumes(ctx) })
 	}
-	o := t.watch(ctx, p, t.startedAt)
+	o := t.blameSignal(t.watch(ctx, p, t.startedAt))
 	fail(nil)
 	checks.Wait()
 	return o

@@ -1,5 +1,5 @@
 // Package endpoints receives the files with endpoints of a task from the leading scheduler, and decides when its main
-// process is told of changes. Package executor writes the files, and signals the process.
+// process is reloaded. Package executor writes the files, and signals the process.
 package endpoints
 
 import (
