@@ -109,8 +109,9 @@ const (
 
 // EnableWebhookRequest is a request to enable a disabled webhook.
 type EnableWebhookRequest struct {
-	// Also deliver the events since the webhook was disabled, as far as they are retained.
-	Replay bool `json:"replay,omitempty"`
+	// Deliver the events that were waiting and those since the webhook was disabled, as far as they are retained. It is
+	// true by default; false skips them.
+	Replay *bool `json:"replay,omitempty"`
 }
 
 // WebhookTest is the result of a test event.

@@ -245,9 +245,8 @@ func webhookEnableCommand(a *app) *cobra.Command {
 	var replay bool
 	c := &cobra.Command{
 		Use: "enable WEBHOOK", Short: "Enable a disabled webhook", Args: cobra.ExactArgs(1),
-		Long: `Delivers new events again after a webhook was disabled. --replay starts where it stopped:
-it also delivers the events that were waiting, and those since it was disabled, as far as
-they are kept.`,
+		Long: `Delivers events again after a webhook was disabled. It starts where it stopped: with the events
+that were waiting, and those since it was disabled, as far as they are kept.`,
 		ValidArgsFunction: completeWebhooks(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			w, err := c.EnableWebhook(cmd.Context(), args[0], replay, client.WriteOptions{})
@@ -261,7 +260,7 @@ they are kept.`,
 			return printWebhookResult(a.output, w, fmt.Sprintf(message, w.ID), "It is already enabled.")
 		}),
 	}
-	c.Flags().BoolVar(&replay, "replay", false, "also deliver the events that were waiting, and those since")
+	c.Flags().BoolVar(&replay, "replay", true, "start where it stopped; --replay=false skips to new events")
 	return c
 }
 

@@ -62,7 +62,7 @@ func (c *Client) RotateSecret(
 func (c *Client) EnableWebhook(
 	ctx context.Context, id string, replay bool, o WriteOptions,
 ) (*api.WrittenWebhook, error) {
-	return c.writeWebhook(ctx, http.MethodPost, webhookPath(id)+"/enable", api.EnableWebhookRequest{Replay: replay}, o)
+	return c.writeWebhook(ctx, http.MethodPost, webhookPath(id)+"/enable", api.EnableWebhookRequest{Replay: &replay}, o)
 }
 
 // DisableWebhook stops the deliveries of a webhook.

@@ -264,7 +264,7 @@ func (s webhookHandlers) enableWebhook(
 	ctx context.Context, in *WebhookChange, req *api.EnableWebhookRequest,
 ) (*opResponse[api.WrittenWebhook], error) {
 	op := core.EnableWebhook{ID: in.Webhook, IfMatch: in.revision}
-	if !req.Replay {
+	if skipsEvents := req.Replay != nil && !*req.Replay; skipsEvents {
 		v, err := s.view(ctx, ReadParams{})
 		if err != nil {
 			return nil, err
