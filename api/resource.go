@@ -96,6 +96,8 @@ type Build struct {
 type GroupMembership struct {
 	ID     string `json:"id"`     // ID of the deploy group
 	Effect string `json:"effect"` // what the group does to the job, for people: "will deploy this job"
+	// ID that the group shares with the other deploys of one `perigee deploy --independent`.
+	Fleet string `json:"fleet,omitempty"`
 }
 
 // Scaling is the outcome of a spec that needs no deploy, because at most its number of instances is new.

@@ -110,6 +110,21 @@ func (d *fleetDeploy) printSummary(r fleetReport) {
 	if pattern := d.changedPattern(); pattern != "" {
 		d.printf("To return to the earlier versions: perigee rollback '%s' --fleet %s\n", pattern, d.flags.fleet)
 	}
+	d.printEarlierCounts()
+}
+
+// printEarlierCounts names the services that the command has scaled, since no rollback undoes that.
+func (d *fleetDeploy) printEarlierCounts() {
+	var counts []jobText
+	for _, f := range d.files {
+		if f.State.IsSuccess() || f.State == fleet.InProgress {
+			counts = append(counts, f.earlierCounts...)
+		}
+	}
+	for _, shared := range shareTexts(counts) {
+		d.printf("To return to the earlier number of instances: perigee scale %s %s\n",
+			strings.Join(shared.jobs, " "), shared.text)
+	}
 }
 
 // changedPattern returns a pattern for the jobs that the command may have given a new version, or "".

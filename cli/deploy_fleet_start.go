@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"path"
+	"strconv"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -127,9 +128,7 @@ func (s *fleetStart) files(m *config.Manifest, flags *deployFlags) (files []*fle
 	for _, j := range m.Jobs {
 		own := fileOf[j.Spec.Job]
 		for _, upstream := range j.Upstreams() {
-			other, isInFleet := fileOf[upstream]
-			closesCycle := j.Spec.Kind == api.KindService && other > own // services may name each other
-			if isInFleet && other != own && !closesCycle {
+			if other, isInFleet := fileOf[upstream]; isInFleet && other != own {
 				files[own].Needs = append(files[own].Needs, other)
 				files[other].isNeeded = true
 			}
@@ -152,6 +151,10 @@ func (s *fleetStart) file(jobs []config.Job, flags *deployFlags) *fleetFile {
 			return f
 		}
 		s.addJob(f, planned.plan)
+		changesCount := j.Spec.Instances != nil && planned.plan.Starts+planned.plan.Stops > 0
+		if job := s.jobs[j.Spec.Job]; job != nil && changesCount {
+			f.earlierCounts = append(f.earlierCounts, jobText{job.Job, strconv.Itoa(job.Instances)})
+		}
 	}
 	if err := flags.checkKept(jobs); err != nil {
 		f.State, f.err = fleet.Rejected, err

@@ -141,5 +141,18 @@ func TestIndependent_DeploysADatabaseBeforeItsMigration(t *testing.T) {
 			"files: {db: {endpoints: {service: shop/test/w01, port: sql, line: $(HOST)}}}\n",
 			oversized(fleetWorker) + "ports: [sql]\n"})
 		w.expect(10, "2 files: 1 failed, 1 not started.", "deploy", "--independent", dir)
+		w.expect(10, "2 files: 1 failed, 1 not started.", "deploy", "--independent", dir+"/w00.yaml", dir+"/w01.yaml")
+	})
+}
+
+func TestVariables_AboveTheLimitAreNotStored(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		file := w.jobFile("app", stagedApp)
+		w.must("deploy", file, "--stage=devel", "--set=build=1")
+		w.expect(0, "take more than 24KiB, so they are not stored",
+			"deploy", file, "--stage=devel", "--set=build="+strings.Repeat("2", api.MaxVariables))
+		require.Nil(t, w.deploy("shop/devel/app", 2).Variables)
+		w.expect(3, "unknown value", "deploy", file, "--stage=devel", "--keep-variables")
 	})
 }

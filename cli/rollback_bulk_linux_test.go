@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -78,5 +79,59 @@ func TestRollback_UndoesFleetsOneAfterTheOther(t *testing.T) {
 			w.must("rollback", "shop/*/*", "--yes", "--fleet", w.deploy("shop/test/w00", uint32(3-i)).Fleet)
 			require.Equal(t, want, w.job("shop/test/w00").Spec.Env["V"])
 		}
+	})
+}
+
+// A job with many deploys keeps only the newest one of each spec.
+func TestRollback_UndoesAFleetAfterManyBounces(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		const job = "shop/test/w00"
+		deployAndBounce := func(version string) (fleet string) {
+			w.must("deploy", "--independent", w.fleetDir(copies(1, fleetWorker+version)))
+			fleet = w.job(job).LatestDeploy.Fleet
+			for range 14 {
+				w.must("bounce", job)
+			}
+			return fleet
+		}
+		w.must("deploy", w.jobFile("w00", fleetWorker+"env: {V: ancient}\n"))
+		w.must("deploy", w.jobFile("w00", fleetWorker))
+		w.must("bounce", job)
+		second, third := deployAndBounce(secondVersion), deployAndBounce(fixedVersion)
+
+		w.must("rollback", "shop/*/*", "--yes", "--fleet", third)
+		require.Equal(t, "second", w.job(job).Spec.Env["V"])
+		w.must("rollback", "shop/*/*", "--yes", "--fleet", second)
+		require.Empty(t, w.job(job).Spec.Env)
+	})
+}
+
+func TestRollback_OfAFleetNamesTheCountsThatStay(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", "--independent", w.fleetDir(copies(3, fleetWorker)))
+		smaller := strings.Replace(fleetWorker, "instances: 4", "instances: 2", 1)
+		out := w.must("deploy", "--independent",
+			w.fleetDir([]string{smaller + secondVersion, smaller, fleetWorker + secondVersion}))
+		require.Contains(t, out, "earlier number of instances: perigee scale shop/test/w00 shop/test/w01 4\n")
+
+		out = w.expect(0, "keeps its 2 instances: to return to the 4 of the earlier spec too, run `perigee scale "+
+			"shop/test/w00 4`", "rollback", "shop/*/*", "--yes", "--fleet", w.deploy("shop/test/w00", 2).Fleet)
+		require.Equal(t, 1, strings.Count(out, "keeps its"))
+		w.must("scale", "shop/test/w00", "shop/test/w01", "4", "--yes")
+		require.Equal(t, 4, w.job("shop/test/w01").Instances)
+	})
+}
+
+func TestRollback_OfAFleetNamesTheJobsThatAGroupHasYetToChange(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		w.must("deploy", "--independent", w.fleetDir(copies(1, pairOf(fleetWorker, fleetWorker))))
+		changed := fleetWorker + secondVersion
+		w.expect(124, "in progress", "deploy", "--independent", w.fleetDir(copies(1, pairOf(changed, changed))),
+			"--timeout", "500ms")
+		w.expect(5, "w00-b (its deploy group is in progress", "rollback", "shop/*/*-b", "--yes",
+			"--fleet", w.deploy("shop/test/w00", 2).Fleet)
 	})
 }

@@ -36,11 +36,15 @@ func ChangeSince(digest string, job *api.Job, deploys []api.Deploy, group *api.D
 
 // withoutRestarts returns the deploys that have brought a spec, the newest first.
 func withoutRestarts(deploys []api.Deploy) []api.Deploy {
-	newestFirst := slices.SortedFunc(slices.Values(deploys),
-		func(a, b api.Deploy) int { return cmp.Compare(b.Number, a.Number) })
-	return slices.DeleteFunc(newestFirst, func(d api.Deploy) bool {
-		return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
-	})
+	return slices.DeleteFunc(sortedNewestFirst(deploys), isRestart)
+}
+
+func sortedNewestFirst(deploys []api.Deploy) []api.Deploy {
+	return slices.SortedFunc(slices.Values(deploys), func(a, b api.Deploy) int { return cmp.Compare(b.Number, a.Number) })
+}
+
+func isRestart(d api.Deploy) bool {
+	return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
 }
 
 func isGroupsRollback(d api.Deploy) bool { return d.Kind == api.DeployOfRollback && d.Group != "" }

@@ -43,11 +43,14 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 	isOwn := func(d api.Deploy) bool { return slices.Contains(ids, d.Fleet) }
 	newestFirst := withoutRestarts(deploys)
 	last := slices.IndexFunc(newestFirst, isOwn)
+	if g := job.DeployGroup; last < 0 && g != nil && slices.Contains(ids, g.Fleet) {
+		return Return{Obstacle: "its deploy group is in progress: `perigee cancel " + g.ID + "` ends it"}
+	}
 	if last < 0 {
 		return Return{IsUnrelated: true}
 	}
 	isForeign := func(d api.Deploy) bool { return !isOwn(d) && isInEffect(d, job) }
-	own, earlier := newestFirst[last:], []api.Deploy(nil)
+	own, earlier := until(newestFirst[last], deploys, isOwn), []api.Deploy(nil)
 	if i := slices.IndexFunc(own, isForeign); i >= 0 {
 		own, earlier = own[:i], own[i:]
 	}
@@ -75,6 +78,15 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 		return Return{To: job.RollbackTo} // which may be a bounce of it, or reverse a deploy in progress
 	}
 	return Return{To: back.Number}
+}
+
+// until returns a deploy and the older ones, the newest first, without the restarts of a fleet's specs. Other restarts
+// stay, since a job may keep a bounce in place of the deploy that has brought its spec.
+func until(last api.Deploy, deploys []api.Deploy, isOwn func(api.Deploy) bool) []api.Deploy {
+	return slices.DeleteFunc(sortedNewestFirst(deploys), func(d api.Deploy) bool {
+		hasBroughtSpec := func(o api.Deploy) bool { return isOwn(o) && o.Number < d.Number && o.Digest == d.Digest }
+		return d.Number > last.Number || isRestart(d) && slices.ContainsFunc(deploys, hasBroughtSpec)
+	})
 }
 
 // hasReturnedTo reports whether a change has only rolled a job back to a deploy's spec.

@@ -77,9 +77,9 @@ func (ds *deploys) rollBack(j *job, op RollBack, decision record.Rollback, actor
 	if op.Message == "" {
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
-	scheduleWarnings := ds.scheduleWarnings(j, to.class.spec)
+	warnings := slices.Concat(ds.scheduleWarnings(j, to.class.spec), j.keptCountWarnings(to))
 	result := ds.startRollback(j, to, decision.Earlier, op.Notes, actor)
-	result.Warnings = slices.Concat(result.Warnings, scheduleWarnings, ds.listerWarnings(j, to.class.spec))
+	result.Warnings = slices.Concat(result.Warnings, warnings, ds.listerWarnings(j, to.class.spec))
 	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
 	return result, nil
 }

@@ -1,8 +1,11 @@
 package core
 
 import (
+	"fmt"
+
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -97,6 +100,17 @@ func (ds *deploys) putInstancesAfter(r *jobRollout, n uint32) Result {
 	rec := ds.editRollout(r)
 	rec.InstancesAfter, rec.ScaleBefore = &n, r.job.snapshotScale()
 	return ds.bumpRevision(r.job)
+}
+
+// keptCountWarnings returns a warning if a rollback leaves a spec that has changed the number of instances. The
+// rollback keeps that number, since only the user knows which one today's load needs.
+func (j *job) keptCountWarnings(to *deploy) []string {
+	earlier, current := to.class.spec.Instances, j.target().class.spec.Instances
+	if earlier == nil || current == nil || *earlier == *current || *earlier == int(j.rec.Instances) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the job keeps its %s: to return to the %d of the earlier spec too, run "+
+		"`perigee scale %s %[2]d`", english.Count(int(j.rec.Instances), "instance"), *earlier, j.rec.Key)}
 }
 
 // restoreScale undoes a deploy's change of the number of instances, but no scale that a user has requested since.

@@ -5,11 +5,15 @@ import "slices"
 // protectedDeploys returns the numbers of the deploys that no amount of failures and restarts may displace.
 func (s *state) protectedDeploys(j *job) map[uint32]bool {
 	protected, specs := map[uint32]bool{}, map[string]bool{}
-	hasSubmission := false
+	hasSubmission, fleetSpecs := false, map[string]bool{}
 	for _, d := range slices.Backward(j.deploys) {
 		isFinal := j.rollout == nil || j.rollout.deploy != d // a success can be reversed while the old set is kept
 		if d.rec.State == deploySucceeded && isFinal && !specs[d.rec.Digest] && len(specs) < specsKept {
 			specs[d.rec.Digest] = true
+			protected[d.rec.Number] = true
+		}
+		if d.rec.Fleet != "" && specs[d.rec.Digest] && !fleetSpecs[d.rec.Digest] { // its rollback looks for it
+			fleetSpecs[d.rec.Digest] = true
 			protected[d.rec.Number] = true
 		}
 		if !hasSubmission && !d.rec.IsRestart() { // a repository needs to know how it has ended

@@ -20,7 +20,7 @@ func membershipOf(v *engine.View, job string) *api.GroupMembership {
 			continue
 		}
 		if effect := groupEffect(g, g.Member(job)); effect != "" {
-			return &api.GroupMembership{ID: g.Id, Effect: effect}
+			return &api.GroupMembership{ID: g.Id, Effect: effect, Fleet: g.Fleet}
 		}
 	}
 	return nil
