@@ -34,6 +34,7 @@ type endpointFiles struct {
 	writes   *endpoints.Reaction
 
 	lastSignal atomic.Pointer[sentSignal]
+	tried      chan struct{} // closed once the main process has survived the trial of its signals
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -60,7 +61,7 @@ func (t *task) followEndpoints(ctx context.Context) error {
 		return nil
 	}
 	e := &endpointFiles{byPath: map[string]*endpointFile{}, writes: endpoints.NewReaction(), missing: len(paths),
-		complete: make(chan struct{})}
+		complete: make(chan struct{}), tried: make(chan struct{})}
 	for _, path := range paths {
 		e.byPath[path] = &endpointFile{reload: e.reloadFor(spec.Files[path].OnChange)}
 	}
@@ -146,6 +147,7 @@ func (t *task) keepEndpointFilesCurrent() {
 			err := e.replaceChanged()
 			e.problems.Note("replace a file", err, writeGrace)
 			releaseGarbage()
+			t.releaseIdleMemory()
 			return err
 		})
 	})

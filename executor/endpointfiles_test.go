@@ -122,10 +122,9 @@ func TestEndpointFiles_DoNotSignalAProcessThatWouldDie(t *testing.T) {
 			s := newEndpointServer(t)
 			r := start(t, withPeers("touch up; "+command, &api.Reload{Signal: "SIGHUP"}), withSchedulers(s.URL))
 			s.send("a\n")
-			r.awaitHealth(true)
-			s.send("b\n")
 			r.eventually("the refusal", func() bool { return contains(r.stderr.String(), "does not handle SIGHUP") })
-			require.Equal(t, "b\n", r.file("peers"))
+			s.send("b\n")
+			r.awaitFile("peers", "b\n")
 			r.agent.kill("task-1", -1)
 			r.await("KILLED")
 		})
@@ -135,45 +134,50 @@ func TestEndpointFiles_DoNotSignalAProcessThatWouldDie(t *testing.T) {
 // The runtimes of Go and Java catch the signal, only to exit.
 func TestEndpointFiles_AProgramThatExitsOnItsSignalIsNeverReady(t *testing.T) {
 	t.Parallel()
-	s := newEndpointServer(t)
-	r := start(t, withPeers(`trap 'exit 7' HUP; touch up; sleep 1000 & wait`, &api.Reload{Signal: "SIGHUP"}),
-		withSchedulers(s.URL))
-	s.send("a\n")
-	first := r.awaitMatch("a verdict", func(s status) bool {
-		return s.Healthy != nil && *s.Healthy || strings.Contains(s.State, "FAILED")
-	})
-	require.Regexp(t, "status 7.* on the SIGHUP of on_change", first.Message)
+	for name, c := range map[string]struct{ command, ending string }{
+		"at once":         {`trap 'exit 7' HUP; touch up; sleep 1000 & wait`, "status 7"},
+		"gracefully":      {`trap 'sleep 1.5; exit 0' HUP; touch up; sleep 1000 & wait`, "status 0"},
+		"behind a script": {`touch up; sleep 2; trap 'exit 7' HUP; sleep 1000 & wait`, "status 7"},
+	} {
+		for _, hasCheck := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, ", check: ", hasCheck), func(t *testing.T) {
+				t.Parallel()
+				s, d := newEndpointServer(t), withPeers(c.command, &api.Reload{Signal: "SIGHUP"})
+				if !hasCheck {
+					d.Spec.Health, d.Spec.Ready = nil, &api.Ready{After: new(api.Duration(0))}
+				}
+				r := start(t, d, withSchedulers(s.URL))
+				s.send("a\n")
+				first := r.awaitMatch("a verdict", func(s status) bool {
+					isReady := s.Healthy != nil && *s.Healthy || !hasCheck && strings.Contains(s.State, "RUNNING")
+					return isReady || strings.Contains(s.State, "FAILED")
+				})
+				require.Regexp(t, c.ending+".* following the SIGHUP of on_change", first.Message)
+			})
+		}
+	}
 }
 
-func TestEndpointFiles_AServiceWithoutChecksGetsItsSignalBeforeItIsReady(t *testing.T) {
+func TestEndpointFiles_ASlowProgramGetsNoSignalWhileItStarts(t *testing.T) {
 	t.Parallel()
-	launch := func(t *testing.T, trap string, readyAfter time.Duration) *run {
-		s := newEndpointServer(t)
-		d := withPeers("trap '"+trap+"' HUP; while :; do sleep 1000 & wait; done", &api.Reload{Signal: "SIGHUP"})
-		d.Spec.Health, d.Spec.Ready = nil, &api.Ready{After: new(api.Duration(readyAfter))}
-		r := start(t, d, withSchedulers(s.URL))
-		s.send("a\n")
-		return r
-	}
-	t.Run("it exits", func(t *testing.T) {
-		t.Parallel()
-		r := launch(t, "exit 7", 3*time.Second)
-		r.await("RUNNING")
-		require.Regexp(t, "status 7.* on the SIGHUP of on_change", r.await("FAILED").Message)
-	})
-	t.Run("it exits, and would be ready at once", func(t *testing.T) {
-		t.Parallel()
-		first := launch(t, "exit 7", 0).awaitMatch("a verdict", func(s status) bool {
-			return strings.Contains(s.State, "RUNNING") || strings.Contains(s.State, "FAILED")
+	const slowStart = `trap 'exit 7' HUP; sleep 11 & wait; trap 'cp peers seen' HUP; touch up
+		while :; do sleep 1000 & wait; done`
+	for _, hasCheck := range []bool{true, false} {
+		t.Run(fmt.Sprint("check: ", hasCheck), func(t *testing.T) {
+			t.Parallel()
+			s, d := newEndpointServer(t), withPeers(slowStart, &api.Reload{Signal: "SIGHUP"})
+			if !hasCheck {
+				d.Spec.Health, d.Spec.Ready = nil, &api.Ready{After: new(api.Duration(15 * time.Second))}
+			}
+			r := start(t, d, withSchedulers(s.URL))
+			s.send("a\n")
+			r.await("RUNNING")
+			s.send("b\n")
+			r.awaitFile("seen", "b\n")
+			s.send("c\n")
+			r.awaitFile("seen", "c\n")
 		})
-		require.Contains(t, first.Message, "on the SIGHUP of on_change")
-	})
-	t.Run("it reloads", func(t *testing.T) {
-		t.Parallel()
-		r := launch(t, "cat peers >> seen", 0)
-		r.await("RUNNING")
-		r.awaitFile("seen", "a\n")
-	})
+	}
 }
 
 func TestEndpointFiles_AChangeDuringSetupIsReloaded(t *testing.T) {

@@ -42,8 +42,13 @@ func buildAndRun(m *testing.M) int {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		panic(err)
 	}
+	built := filepath.Join(dir, "built")
+	if err := program.Build("..", map[string]string{built: program.Executor}); err != nil {
+		panic(err)
+	}
+	// Agents run a copy. The kernel maps the linker's own file in larger pieces, which count as resident.
 	plain = filepath.Join(dir, "perigee-executor")
-	if err := program.Build("..", map[string]string{plain: program.Executor}); err != nil {
+	if err := program.Command("..", nil, "install", built, plain); err != nil {
 		panic(err)
 	}
 	binary = plain

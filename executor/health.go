@@ -21,6 +21,9 @@ type mainChecks struct {
 
 	mu        sync.Mutex // keeps updates in the order of the verdicts
 	isDecided bool       // some check has passed, or has failed the task
+
+	awaitsTrial bool          // of the signals of on_change
+	passed      chan struct{} // closed when the checks first allow serving
 }
 
 type mainCheck struct {
@@ -32,7 +35,9 @@ type mainCheck struct {
 func (c *mainCheck) allowsServing() bool { return c.checker == nil || c.last.Healthy }
 
 func (t *task) newMainChecks(template process.Command) (c *mainChecks, err error) {
-	c, spec := &mainChecks{t: t, ports: t.newPortWatcher()}, &t.definition.Spec
+	spec := &t.definition.Spec
+	c = &mainChecks{t: t, ports: t.newPortWatcher(), passed: make(chan struct{}),
+		awaitsTrial: spec.HasChecks() && len(t.trialSignals()) > 0}
 	o := health.Options{Host: t.container.address, Command: template, IsSkipped: t.isHealthSkipped}
 	if o.Host == "" { // in a bridge network, only the address that gets traffic counts
 		o.Dial = t.dial
@@ -57,13 +62,16 @@ func (c *mainChecks) run(ctx context.Context, p *process.Process, fail context.C
 	if c.ports != nil {
 		running.Go(func() { c.ports.Run(ctx) })
 	}
+	if c.awaitsTrial {
+		running.Go(func() { c.trySignals(ctx, p) })
+	}
 	for _, check := range []*mainCheck{&c.health, &c.ready} {
 		if check.checker == nil {
 			continue
 		}
 		check.checker.RunBeside(p)
 		running.Go(func() {
-			reason := check.checker.Run(ctx, func(v health.Verdict) { c.report(check, v, p) })
+			reason := check.checker.Run(ctx, func(v health.Verdict) { c.report(check, v) })
 			if reason != "" {
 				fail(&abortError{message: reason})
 			}
@@ -72,9 +80,23 @@ func (c *mainChecks) run(ctx context.Context, p *process.Process, fail context.C
 	running.Wait()
 }
 
-// report puts the decision into Mesos's healthy field, which the master remembers and all schedulers act on, and the
-// details into the report.
-func (c *mainChecks) report(check *mainCheck, v health.Verdict, p *process.Process) {
+// trySignals runs the trial of p once the checks have passed, and then reports them.
+func (c *mainChecks) trySignals(ctx context.Context, p *process.Process) {
+	select {
+	case <-c.passed:
+	case <-ctx.Done():
+		return
+	}
+	if c.t.trySignalsWhenHandled(ctx, p) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.awaitsTrial = false
+		c.sendLocked()
+	}
+}
+
+// report takes the verdict of a check.
+func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	check.last, c.isDecided = v, c.isDecided || v.ReportHealth
@@ -85,20 +107,29 @@ func (c *mainChecks) report(check *mainCheck, v health.Verdict, p *process.Proce
 		}
 	}
 	log.Printf("check: %s", cmp.Or(v.CheckError, "passed"))
+	c.sendLocked()
+}
+
+// sendLocked puts the decision into Mesos's healthy field, which the master remembers and all schedulers act on, and
+// the details into the report.
+func (c *mainChecks) sendLocked() {
+	passes := c.isDecided && c.health.allowsServing() && c.ready.allowsServing()
+	if passes && !isClosed(c.passed) {
+		close(c.passed)
+	}
+	if passes && c.awaitsTrial {
+		return
+	}
 	s := agent.Status{State: agent.Running, Message: c.health.last.FailReason}
 	if c.isDecided {
-		s.Healthy = new(c.health.allowsServing() && c.ready.allowsServing())
-	}
-	becomesReady := c.isDecided && *s.Healthy && !isClosed(c.t.mainReady)
-	if becomesReady && !c.t.survivesSignals(p) {
-		return
+		s.Healthy = &passes
 	}
 	c.t.reportStatus(s, api.Report{
 		Phase: api.PhaseRun, Successes: c.health.successes,
 		Failures: c.health.last.Failures, Check: c.health.last.CheckError,
 		ReadyFailures: c.ready.last.Failures, ReadyCheck: c.ready.last.CheckError,
 	})
-	if becomesReady {
+	if passes && !isClosed(c.t.mainReady) {
 		close(c.t.mainReady)
 	}
 	c.t.releaseIdleMemory()

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log"
@@ -17,9 +18,8 @@ import (
 const (
 	// reloadInterval coalesces changes: nginx starts new workers for each reload.
 	reloadInterval = time.Second
-	// startupTime is how long a program whose checks have not passed gets no reload. Runtimes such as Go's and the
-	// JVM catch signals from the start, but exit on them until the program has installed its own handler. Waiting for
-	// the checks alone would not do, since they may need the new endpoints.
+	// startupTime is how long a program whose checks have not passed gets no reload command, and a run no signal.
+	// Waiting for the checks alone would not do, since they may need the new endpoints.
 	startupTime = 10 * time.Second
 	// reloadTimeout limits a reload command.
 	reloadTimeout = time.Minute
@@ -27,6 +27,8 @@ const (
 	reloadGrace = 10 * time.Second
 	// maxReloadOutput limits the output of a command that a problem quotes, in bytes.
 	maxReloadOutput = 300
+
+	reloadSubject = "on_change"
 )
 
 // reload is an on_change, which several files may share.
@@ -50,34 +52,58 @@ func (e *endpointFiles) reloadFor(spec *api.Reload) *reload {
 	return r
 }
 
-// reloadDelay returns the longest time for which a new main process gets no reload.
-func reloadDelay(spec *api.Spec) time.Duration {
-	if spec.Health != nil || spec.Ready == nil || spec.Ready.HasCheck() {
-		return startupTime
+// reloadDelay returns the longest time for which a new main process gets no reload. Runtimes such as Go's and the JVM
+// catch signals from the start, but exit on them until the program has installed its own handler. So a signal waits
+// for most of the time that the program has for its start. isLimited is false if only its trial ends the wait.
+func reloadDelay(spec *api.Spec, r *api.Reload) (delay time.Duration, isLimited bool) {
+	isSignal, isService := r.Signal != "", spec.Kind == api.KindService
+	switch {
+	case isSignal && spec.HasChecks():
+		startup := api.DefaultHealthStartup
+		if spec.Health != nil {
+			startup = spec.Health.Startup
+		}
+		return startup.Std() * 3 / 4, true
+	case spec.HasChecks() || !isService:
+		return startupTime, true
 	}
-	return min(max(spec.Ready.After.Std(), reloadInterval), startupTime)
+	return min(max(spec.Ready.After.Std(), reloadInterval), startupTime), !isSignal
 }
 
-// runReloads reloads the main process p after changes of its files, until ctx is done. template is for commands beside it.
-func (t *task) runReloads(ctx context.Context, template process.Command, p *process.Process) {
+// awaitStart waits until the main process may get a reload, and reports false if ctx is done first.
+func (t *task) awaitStart(ctx context.Context, r *api.Reload) bool {
+	var timeout <-chan time.Time
+	if delay, isLimited := reloadDelay(&t.definition.Spec, r); isLimited {
+		timeout = time.After(delay)
+	}
 	select {
 	case <-t.mainReady:
-	case <-time.After(reloadDelay(&t.definition.Spec)):
+	case <-t.endpointFiles.tried:
+	case <-timeout:
 	case <-ctx.Done():
-		return
 	}
+	return ctx.Err() == nil
+}
+
+// runReloads reloads the main process p after changes of its files, until ctx is done. template is for commands beside
+// it.
+func (t *task) runReloads(ctx context.Context, template process.Command, p *process.Process) {
 	e := t.endpointFiles
 	var reloading sync.WaitGroup
 	for i, r := range e.reloads {
-		subject := "on_change"
+		subject := reloadSubject
 		if i > 0 {
-			subject = fmt.Sprintf("on_change %d", i+1)
+			subject += fmt.Sprintf(" %d", i+1)
 		}
 		reloading.Go(func() {
+			if !t.awaitStart(ctx, r.Reload) {
+				return
+			}
 			r.Run(ctx, reloadInterval, func() error {
 				err := t.reload(ctx, r.Reload, template, p)
 				if ctx.Err() == nil {
 					e.problems.Note(subject, err, reloadGrace)
+					t.releaseIdleMemory()
 				}
 				return err
 			})
@@ -88,11 +114,7 @@ func (t *task) runReloads(ctx context.Context, template process.Command, p *proc
 
 func (t *task) reload(ctx context.Context, r *api.Reload, c process.Command, p *process.Process) error {
 	if signal, isSignal := process.ParseSignal(r.Signal); isSignal {
-		if !t.endpointFiles.sendSignal(p, signal) {
-			return fmt.Errorf("the main process does not handle %s, which would end it", r.Signal)
-		}
-		log.Printf("sent %s", r.Signal)
-		return nil
+		return t.endpointFiles.sendSignal(p, signal)
 	}
 	if err := (invocation{line: r.Command, entrypoint: r.Args}).apply(&c, nil); err != nil {
 		return err
@@ -103,6 +125,8 @@ func (t *task) reload(ctx context.Context, r *api.Reload, c process.Command, p *
 	switch {
 	case err != nil:
 		return fmt.Errorf("the command has failed: %w", err)
+	case !exit.OK() && len(bytes.TrimSpace(output)) == 0:
+		return fmt.Errorf("the command %s", exit)
 	case !exit.OK():
 		return fmt.Errorf("the command %s: %s", exit, strings.Join(strings.Fields(string(output)), " "))
 	}

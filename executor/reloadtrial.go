@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"fmt"
 	"log"
 	"slices"
 	"syscall"
@@ -21,10 +22,14 @@ import (
 
 const (
 	// trialTime is how long a program must outlive a signal.
-	trialTime = time.Second
-	// earliestTrial is how long a program without checks has at least to install its handlers.
+	trialTime = 3 * time.Second
+	// earliestTrial is how long a program has at least to install its handlers.
 	earliestTrial = time.Second
+	// maxShutdownTime is how long after a signal a service that exits with 0 may have taken it as a request to stop.
+	maxShutdownTime = time.Minute
 )
+
+var handlerPolls = retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
 
 // sentSignal is a signal of on_change that the main process has got.
 type sentSignal struct {
@@ -32,48 +37,100 @@ type sentSignal struct {
 	at     time.Time
 }
 
-// sendSignal signals the main process p if that catches the signal, and reports whether it has.
-func (e *endpointFiles) sendSignal(p *process.Process, signal syscall.Signal) bool {
-	isSent := p.SignalHandlers(signal)
-	if isSent {
-		e.lastSignal.Store(&sentSignal{signal, time.Now()})
+// sendSignal signals the main process p if that catches the signal.
+func (e *endpointFiles) sendSignal(p *process.Process, signal syscall.Signal) error {
+	if !p.SignalHandlers(signal) {
+		return unhandledError(signal)
 	}
-	return isSent
+	e.lastSignal.Store(&sentSignal{signal, time.Now()})
+	log.Printf("sent %s", unix.SignalName(signal))
+	return nil
 }
 
-func (t *task) needsSignalTrial() bool {
-	return t.endpointFiles != nil && t.definition.Spec.Kind == api.KindService &&
-		slices.ContainsFunc(t.endpointFiles.reloads, func(r *reload) bool { return r.Signal != "" })
+func unhandledError(signal syscall.Signal) error {
+	return fmt.Errorf("the main process does not handle %s, which would end it", unix.SignalName(signal))
 }
 
-// survivesSignals is the trial of the main process p.
-func (t *task) survivesSignals(p *process.Process) bool {
-	if !t.needsSignalTrial() {
-		return true
+// trialSignals returns the signals that the task must survive before it is ready.
+func (t *task) trialSignals() (signals []syscall.Signal) {
+	if t.endpointFiles == nil || t.definition.Spec.Kind != api.KindService {
+		return nil
 	}
-	isSent := false
 	for _, r := range t.endpointFiles.reloads {
-		if signal, isSignal := process.ParseSignal(r.Signal); isSignal && t.endpointFiles.sendSignal(p, signal) {
-			log.Printf("sent %s, to check that the program survives its on_change", r.Signal)
-			isSent = true
+		if signal, isSignal := process.ParseSignal(r.Signal); isSignal {
+			signals = append(signals, signal)
 		}
 	}
-	return !isSent || outlives(context.Background(), p, trialTime)
+	return signals
 }
 
-// timeSignalTrial starts the trial of a service without checks, which is ready once it has been reported as running for
-// ready.after. If that is too short for the trial, it waits for the difference. It reports false if the task has ended
-// meanwhile.
-func (t *task) timeSignalTrial(ctx context.Context, p *process.Process, start func(func())) bool {
+// awaitHandlers waits until the main process p catches the signals, as after a script has started the program. It
+// calls onWait with the reason for each wait. Like the functions below, it reports false if the task ends first.
+func (t *task) awaitHandlers(ctx context.Context, p *process.Process, onWait func(error)) bool {
+	signals := t.trialSignals()
+	for polls := 1; ; polls++ {
+		i := slices.IndexFunc(signals, func(signal syscall.Signal) bool { return !p.Handles(signal) })
+		if i < 0 {
+			return true
+		}
+		onWait(unhandledError(signals[i]))
+		if !outlives(ctx, p, handlerPolls.Delay(polls)) {
+			return false
+		}
+	}
+}
+
+// trySignals is the trial of the main process p.
+func (t *task) trySignals(ctx context.Context, p *process.Process) bool {
+	e := t.endpointFiles
+	for _, signal := range t.trialSignals() {
+		log.Printf("checking that the program survives the %s of on_change", unix.SignalName(signal))
+		if err := e.sendSignal(p, signal); err != nil {
+			return false
+		}
+	}
+	if !outlives(ctx, p, trialTime) {
+		return false
+	}
+	close(e.tried)
+	return true
+}
+
+// trySignalsWhenHandled repeats the trial until the signals have reached a program.
+func (t *task) trySignalsWhenHandled(ctx context.Context, p *process.Process) bool {
+	problems := &t.endpointFiles.problems
+	defer problems.Note(reloadSubject, nil, 0)
+	for !t.trySignals(ctx, p) {
+		isHandled := t.awaitHandlers(ctx, p, func(err error) { problems.Note(reloadSubject, err, reloadGrace) })
+		if !isHandled || !outlives(ctx, p, earliestTrial) {
+			return false
+		}
+	}
+	return true
+}
+
+// prepareTrialWithoutChecks returns when a service without checks may be reported as running. It is ready once
+// ready.after has passed since, and its trial, which start runs, must be over by then.
+func (t *task) prepareTrialWithoutChecks(ctx context.Context, p *process.Process, start func(func())) bool {
 	spec := &t.definition.Spec
-	if !t.needsSignalTrial() || spec.HasChecks() {
+	if len(t.trialSignals()) == 0 || spec.HasChecks() {
 		return true
 	}
+	hasReported := false
+	reportWait := func(err error) {
+		if !hasReported && time.Since(t.startedAt) > slowSetupStep {
+			hasReported = true
+			t.report(agent.Starting, api.Report{Phase: api.PhasePrepare}, reloadSubject+": "+err.Error())
+		}
+	}
+	if !t.awaitHandlers(ctx, p, reportWait) {
+		return false
+	}
 	readyAfter := spec.Ready.After.Std()
-	trialAt := max(readyAfter-trialTime, earliestTrial)
+	trialAt := max(readyAfter, earliestTrial)
 	start(func() {
-		if retry.Sleep(ctx, trialAt) == nil {
-			t.survivesSignals(p)
+		if outlives(ctx, p, trialAt) {
+			t.trySignalsWhenHandled(ctx, p)
 		}
 	})
 	return outlives(ctx, p, trialAt+trialTime-readyAfter)
@@ -93,13 +150,20 @@ func outlives(ctx context.Context, p *process.Process, d time.Duration) bool {
 
 // blameSignal names the signal of on_change in the outcome of a main process that has ended right after it.
 func (t *task) blameSignal(o outcome) outcome {
-	isSuccess := o.state == agent.Finished && t.definition.Spec.Kind != api.KindService
-	if t.endpointFiles == nil || !o.selfExited || isSuccess {
+	if t.endpointFiles == nil || !o.selfExited {
 		return o
 	}
-	if last := t.endpointFiles.lastSignal.Load(); last != nil && time.Since(last.at) < trialTime {
-		o.message += ", on the " + unix.SignalName(last.signal) + " of on_change: let the program handle that signal, " +
-			"or reload it with a command"
+	period := trialTime
+	if o.state == agent.Finished {
+		if t.definition.Spec.Kind != api.KindService {
+			return o
+		}
+		period = maxShutdownTime
+	}
+	if last := t.endpointFiles.lastSignal.Load(); last != nil && time.Since(last.at) < period {
+		o.state = agent.Failed
+		o.message += ", following the " + unix.SignalName(last.signal) + " of on_change: let the program handle that " +
+			"signal before it is ready, or reload it with a command"
 	}
 	return o
 }

@@ -377,7 +377,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	log.Printf("started process %d as %s", p.Pid, t.user.Name)
 	defer t.serveExec(beside(main, p))()
 	var checks sync.WaitGroup
-	if t.timeSignalTrial(ctx, p, checks.Go) {
+	if t.prepareTrialWithoutChecks(ctx, p, checks.Go) {
 		t.report(agent.Running, api.Report{Phase: api.PhaseRun}, "")
 	}
 	t.programCopy.Go(t.cacheProgram)

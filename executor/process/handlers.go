@@ -8,25 +8,39 @@ import (
 // initNames are the programs that only pass signals on to their child.
 var initNames = []string{"perigee-executor", "tini", "tini-static", "dumb-init", "docker-init", "catatonit"}
 
-// SignalHandlers sends a signal to the program of p if that handles it, and reports whether it has. It looks through
-// shells and inits for the program, and never signals a process that would die of it, nor the workers of a program.
-func (p *Process) SignalHandlers(signal syscall.Signal) bool {
-	procs, _ := descendants() // without /proc, no handler is known
-	return signalHandlers(p.Pid, signal, procs)
+// SignalHandlers sends a signal to the program of p if that handles it, and reports whether it has.
+func (p *Process) SignalHandlers(signal syscall.Signal) (isSent bool) {
+	for _, pid := range p.handlers(signal) {
+		isSent = syscall.Kill(pid, signal) == nil || isSent
+	}
+	return isSent
 }
 
-func signalHandlers(pid int, signal syscall.Signal, procs []procStat) (isSent bool) {
+// Handles reports whether SignalHandlers would send a signal now.
+func (p *Process) Handles(signal syscall.Signal) bool { return len(p.handlers(signal)) > 0 }
+
+// handlers looks through shells and inits for the program of p. It returns no process that would die of the signal, nor
+// the workers of a program.
+func (p *Process) handlers(signal syscall.Signal) []int {
+	procs, _ := descendants() // without /proc, no handler is known
+	return handlersBelow(p.Pid, signal, procs)
+}
+
+func handlersBelow(pid int, signal syscall.Signal, procs []procStat) (pids []int) {
 	h := readSignalHandling(pid, signal)
 	// With a trap for EXIT, bash catches every fatal signal, only to exit afterwards.
 	isTrapped := h.isShell && h.catches && !readSignalHandling(pid, syscall.SIGVTALRM).catches
 	isWrapper := h.isShell && !isTrapped || slices.Contains(initNames, h.name)
 	if !isWrapper {
-		return (h.catches || h.mayAwait) && syscall.Kill(pid, signal) == nil
+		if h.catches || h.mayAwait {
+			return []int{pid}
+		}
+		return nil
 	}
 	for _, m := range procs {
-		if m.parent == pid && signalHandlers(m.pid, signal, procs) {
-			isSent = true
+		if m.parent == pid {
+			pids = append(pids, handlersBelow(m.pid, signal, procs)...)
 		}
 	}
-	return isSent
+	return pids
 }
