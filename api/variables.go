@@ -62,12 +62,12 @@ type JobVariables struct {
 	Deploying bool `json:"deploying,omitempty"`
 }
 
-// maxHarmlessValue is the length of values such as 0.25, 2GiB and false, which a spec may write differently.
-const maxHarmlessValue = 5
+// quantity matches the values that a spec may write differently or leave out, such as 0.50, 1024MiB, 90s and false.
+var quantity = lazyregexp.New(`^(|true|false|0|\d{0,4}\.\d{1,4}|([\d.]{1,7} ?([KMGTkmgt]i?B?|B|ms|[smhd%]) ?){1,3})$`)
 
 // ShownWith returns the variables as somebody may see them who gets shown in place of the spec that they have made. A
-// value is masked like one of env, and also if it is in any of the spec's masked parts. So is one that the spec does
-// not show, since it may be the secret of another job with the same template.
+// value is masked if one of env would be, even in part, and also if it is in any of the spec's masked parts. So is one
+// that the spec does not show, since it may be the secret of another job with the same template.
 func (v Variables) ShownWith(spec, shown *Spec) *DeployVariables {
 	out := &DeployVariables{Values: Variables{}}
 	whole, _ := json.Marshal(spec) // both have been decoded from JSON
@@ -76,23 +76,20 @@ func (v Variables) ShownWith(spec, shown *Spec) *DeployVariables {
 		quoted, _ := json.Marshal(text)
 		inJSON := quoted[1 : len(quoted)-1]
 		timesVisible := bytes.Count(visible, inJSON)
-		isUnused := timesVisible == 0 && len(text) > maxHarmlessValue
+		isUnused := timesVisible == 0 && !quantity().MatchString(text)
 		return isUnused || text != "" && timesVisible < bytes.Count(whole, inJSON)
 	}
 	for _, name := range slices.Sorted(maps.Keys(v)) {
-		value := secret.MaskValue(name, v[name])
+		value := v[name]
 		var items []string
-		isList := strings.HasPrefix(value, "[") && json.Unmarshal([]byte(v[name]), &items) == nil
-		if !isList {
-			items = []string{v[name]}
+		if isList := strings.HasPrefix(value, "[") && json.Unmarshal([]byte(value), &items) == nil; !isList {
+			items = []string{value}
 		}
-		if value == v[name] && slices.ContainsFunc(items, isHidden) {
+		if secret.MaskValue(name, value) != value || slices.ContainsFunc(items, isHidden) {
 			value = secret.Hidden
-		}
-		out.Values[name] = value
-		if value != v[name] {
 			out.Masked = append(out.Masked, name)
 		}
+		out.Values[name] = value
 	}
 	return out
 }
