@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -76,7 +78,8 @@ func (t outageTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	o := &t.app.outages
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.isFollowing {
+	wasAbandoned := err != nil && errors.Is(context.Cause(r.Context()), context.Canceled)
+	if !o.isFollowing || wasAbandoned {
 		return resp, err
 	}
 	switch {
