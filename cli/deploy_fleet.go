@@ -39,6 +39,7 @@ type fleetFile struct {
 	isNeeded bool // by another file
 	// replacesVersion is set if it has a new spec for an existing job.
 	replacesVersion bool
+	continuedFleet  string    // the ID of an earlier command whose deploy of it is under way
 	earlierCounts   []jobText // the numbers of instances that it changes
 	waitsFor        atomic.Pointer[string]
 	// wasDeployedEarlier is set if the file is skipped, since a job has had its spec and has been changed since.

@@ -107,8 +107,8 @@ func (d *fleetDeploy) printSummary(r fleetReport) {
 		}
 	}
 	d.printf("\n%s: %s.\n", english.Count(len(d.files), "file"), strings.Join(counts, ", "))
-	if pattern := d.changedPattern(); pattern != "" {
-		d.printf("To return to the earlier versions: perigee rollback '%s' --fleet %s\n", pattern, d.flags.fleet)
+	if undo := d.undoCommand(); undo != "" {
+		d.println("To return to the earlier versions: " + undo)
 	}
 	d.printEarlierCounts()
 }
@@ -127,17 +127,28 @@ func (d *fleetDeploy) printEarlierCounts() {
 	}
 }
 
-// changedPattern returns a pattern for the jobs that the command may have given a new version, or "".
-func (d *fleetDeploy) changedPattern() string {
-	var jobs []string
+// undoCommand returns the rollback of the jobs that the command may have given a new version, or "". It includes those
+// of an interrupted command that this one continues.
+func (d *fleetDeploy) undoCommand() string {
+	var jobs, continued []string
 	for _, f := range d.files {
+		if f.continuedFleet != "" && f.continuedFleet != d.flags.fleet && !slices.Contains(continued, f.continuedFleet) {
+			continued = append(continued, f.continuedFleet)
+		}
+	}
+	for _, f := range d.files {
+		hasChanged := f.replacesVersion && (f.deploy != 0 || f.group != "")
 		for _, j := range f.jobs {
-			if f.replacesVersion && (f.deploy != 0 || f.group != "") {
+			if hasChanged || len(continued) > 0 {
 				jobs = append(jobs, j.Spec.Job)
 			}
 		}
 	}
-	return jobpattern.Covering(jobs)
+	if len(jobs) == 0 {
+		return ""
+	}
+	fleets := strings.Join(append(continued, d.flags.fleet), " --fleet ")
+	return fmt.Sprintf("perigee rollback '%s' --fleet %s", jobpattern.Covering(jobs), fleets)
 }
 
 // verdict returns the command's error, which says what repeating it would do.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -128,7 +129,11 @@ func (s *fleetStart) files(m *config.Manifest, flags *deployFlags) (files []*fle
 	for _, j := range m.Jobs {
 		own := fileOf[j.Spec.Job]
 		for _, upstream := range j.Upstreams() {
-			if other, isInFleet := fileOf[upstream]; isInFleet && other != own {
+			other, isInFleet := fileOf[upstream]
+			if !isInFleet || other == own {
+				continue
+			}
+			if connectsToHotfix := j.Spec.Before() != nil && files[other].wasDeployedEarlier; !connectsToHotfix {
 				files[own].Needs = append(files[own].Needs, other)
 				files[other].isNeeded = true
 			}
@@ -191,6 +196,9 @@ func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
 	}
 	isUnderWay := s.isUnderWay(p)
 	f.IsUnderWay = f.IsUnderWay || isUnderWay
+	if isUnderWay && job != nil && job.LatestDeploy != nil && job.LatestDeploy.State == api.DeployInProgress {
+		f.continuedFleet = cmp.Or(job.LatestDeploy.Fleet, f.continuedFleet)
+	}
 	hadSpec := p.Action == api.PlanNone && job != nil && job.IntentRevision == p.IntentRevision
 	f.IsBroken = f.IsBroken || hadSpec && hasFailedSpec(job)
 	// For a spec that is not known to run, the response to the request has the verdict.

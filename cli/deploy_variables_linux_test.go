@@ -145,6 +145,18 @@ func TestIndependent_DeploysADatabaseBeforeItsMigration(t *testing.T) {
 	})
 }
 
+func TestIndependent_DeploysAnAppBesideAHotfixOfItsDatabase(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		const database = fleetWorker + "ports: [sql]\n"
+		w.must("deploy", w.jobFile("w01", database))
+		w.must("deploy", w.jobFile("w01", database+fixedVersion))
+		dir := w.fleetDir([]string{service + "update: {before: ./migrate}\n" +
+			"files: {db: {endpoints: {service: shop/test/w01, port: sql, line: $(HOST)}}}\n", database})
+		w.expect(13, "2 files: 1 started, 1 superseded.", "deploy", "--independent", "--wait=false", dir)
+	})
+}
+
 func TestVariables_AboveTheLimitAreNotStored(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t)

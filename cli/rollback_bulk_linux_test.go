@@ -1,7 +1,9 @@
 package cli_test
 
 import (
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -131,7 +133,82 @@ func TestRollback_OfAFleetNamesTheJobsThatAGroupHasYetToChange(t *testing.T) {
 		changed := fleetWorker + secondVersion
 		w.expect(124, "in progress", "deploy", "--independent", w.fleetDir(copies(1, pairOf(changed, changed))),
 			"--timeout", "500ms")
-		w.expect(5, "w00-b (its deploy group is in progress", "rollback", "shop/*/*-b", "--yes",
+		w.expect(5, "has not reached it", "rollback", "shop/*/*-b", "--yes",
 			"--fleet", w.deploy("shop/test/w00", 2).Fleet)
+	})
+}
+
+// withLongHistory gives shop/test/w00 as many specs as a job keeps. It returns a function that deploys a version.
+func (w *world) withLongHistory() func(version string, flags ...string) (fleet string) {
+	for i := range 10 {
+		w.must("deploy", w.jobFile("w00", fmt.Sprintf("%senv: {V: v%d}\n", fleetWorker, i+1)))
+	}
+	return func(version string, flags ...string) string {
+		dir := w.fleetDir(copies(1, fleetWorker+"env: {V: "+version+"}\n"))
+		w.must(append([]string{"deploy", "--independent", dir}, flags...)...)
+		return w.job("shop/test/w00").LatestDeploy.Fleet
+	}
+}
+
+func TestFleet_KeepsAHotfixOfWhichOnlyABounceIsLeft(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		fleet := w.withLongHistory()("second")
+		w.must("deploy", w.jobFile("w00", fleetWorker+fixedVersion))
+		w.must("bounce", "shop/test/w00")
+		for _, version := range []string{"", secondVersion} {
+			w.expect(11, "rolled back", "deploy", w.jobFile("w00", oversized(fleetWorker)+version))
+		}
+		w.expect(5, "changed since", "rollback", "shop/*/*", "--yes", "--fleet", fleet)
+		w.expect(13, "has changed it since", "deploy", "--independent", w.fleetDir(copies(1, fleetWorker+secondVersion)))
+		require.Equal(t, "hotfix", w.job("shop/test/w00").Spec.Env["V"])
+	})
+}
+
+func TestRollback_OfAFleetReturnsToASpecThatWasRepeatedSince(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		deploy := w.withLongHistory()
+		fleets := []string{deploy("b"), deploy("v10", "--again"), deploy("c")}
+		for i, want := range slices.Backward([]string{"v10", "b", "v10"}) {
+			w.must("rollback", "shop/*/*", "--yes", "--fleet", fleets[i])
+			require.Equal(t, want, w.job("shop/test/w00").Spec.Env["V"])
+		}
+	})
+}
+
+func TestRollback_OfChangesInPlaceRestartsNoTask(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		for _, deadline := range []string{"10s", "20s", "30s"} {
+			w.must("deploy", w.jobFile("w00", strings.Replace(fleetWorker, "10s", deadline, 1)))
+		}
+		taskIDs := func() []string {
+			return regexp.MustCompile(`"id": "[^"]+"`).FindAllString(w.must("task", "list", "shop/test/w00", "-o", "json"), -1)
+		}
+		before := taskIDs()
+		require.Len(t, before, 4)
+		w.must("rollback", "shop/test/w00", "--yes", "--to", "2")
+		w.must("rollback", "shop/test/w00", "--yes", "--to", "1")
+		require.Equal(t, before, taskIDs())
+	})
+}
+
+func TestIndependent_PrintsTheUndoOfTheCommandThatItContinues(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		files := func(text string) string { return w.fleetDir([]string{text, pairOf(text, text)}) }
+		slow := strings.Replace(fleetWorker, "after: 2s", "after: 7s", 1)
+		w.must("deploy", "--independent", files(slow))
+		dir := files(slow + secondVersion)
+		w.expect(124, "in progress", "deploy", "--independent", dir, "--timeout", "500ms")
+		out := w.expect(0, "2 deployed", "deploy", "--independent", dir)
+		require.NotContains(t, out, "reachable")
+
+		undo := regexp.MustCompile(`earlier versions: perigee (.*)`).FindStringSubmatch(out)[1]
+		w.must(append(strings.Fields(strings.ReplaceAll(undo, "'", "")), "--yes")...)
+		for _, job := range []string{"w00", "w01", "w01-b"} {
+			require.Empty(t, w.job("shop/test/"+job).Spec.Env, job)
+		}
 	})
 }

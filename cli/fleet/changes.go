@@ -34,9 +34,21 @@ func ChangeSince(digest string, job *api.Job, deploys []api.Deploy, group *api.D
 	return ""
 }
 
-// withoutRestarts returns the deploys that have brought a spec, the newest first.
-func withoutRestarts(deploys []api.Deploy) []api.Deploy {
-	return slices.DeleteFunc(sortedNewestFirst(deploys), isRestart)
+// withoutRestarts returns the deploys that have brought a spec, the newest first. A job with many deploys may keep only
+// a restart of such a deploy, which then stands for it.
+func withoutRestarts(deploys []api.Deploy) (newestFirst []api.Deploy) {
+	hasOrigin := map[string]bool{} // by digest, since the last success of another spec
+	for _, d := range slices.Backward(sortedNewestFirst(deploys)) {
+		if !isRestart(d) || !hasOrigin[d.Digest] {
+			newestFirst = append(newestFirst, d)
+		}
+		if d.State == api.DeploySucceeded {
+			clear(hasOrigin)
+		}
+		hasOrigin[d.Digest] = true
+	}
+	slices.Reverse(newestFirst)
+	return newestFirst
 }
 
 func sortedNewestFirst(deploys []api.Deploy) []api.Deploy {

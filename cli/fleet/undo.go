@@ -44,23 +44,28 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 	newestFirst := withoutRestarts(deploys)
 	last := slices.IndexFunc(newestFirst, isOwn)
 	if g := job.DeployGroup; last < 0 && g != nil && slices.Contains(ids, g.Fleet) {
-		return Return{Obstacle: "its deploy group is in progress: `perigee cancel " + g.ID + "` ends it"}
+		return Return{Obstacle: "deploy group " + g.ID + " has not reached it, and continues unless it is cancelled or " +
+			"another of its jobs is rolled back"}
 	}
 	if last < 0 {
 		return Return{IsUnrelated: true}
 	}
 	isForeign := func(d api.Deploy) bool { return !isOwn(d) && isInEffect(d, job) }
-	own, earlier := until(newestFirst[last], deploys, isOwn), []api.Deploy(nil)
+	own := newestFirst[last:]
 	if i := slices.IndexFunc(own, isForeign); i >= 0 {
-		own, earlier = own[:i], own[i:]
+		own = own[:i]
 	}
+	own = slices.DeleteFunc(slices.Clone(own), func(d api.Deploy) bool { return !isOwn(d) })
 	if !slices.ContainsFunc(own, func(d api.Deploy) bool { return isInEffect(d, job) }) {
 		if own[0].State == api.DeployRollingBack {
 			return Return{} // which waits for that
 		}
 		return alreadyBack
 	}
+	first := own[len(own)-1]
+	earlier := slices.DeleteFunc(sortedNewestFirst(deploys), func(d api.Deploy) bool { return d.Number >= first.Number })
 	back := lastWorking(earlier)
+	keepsPredecessor := slices.ContainsFunc(earlier, func(d api.Deploy) bool { return d.Number == first.From })
 	if i := slices.IndexFunc(newestFirst[:last], isForeign); i >= 0 && !hasReturnedTo(newestFirst[i], own[0]) {
 		return afterChange(newestFirst[i], back)
 	}
@@ -70,23 +75,16 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 		return Return{Obstacle: job.State}
 	case job.DeployGroup != nil && job.DeployGroup.ID != own[0].Group:
 		return Return{Obstacle: "deploy group " + job.DeployGroup.ID + " is about to change it"}
-	case back == nil && own[len(own)-1].From == 0:
+	case back == nil && first.From == 0:
 		return Return{Obstacle: "created by that deploy"}
+	case first.From != 0 && !keepsPredecessor:
+		return Return{Obstacle: "its earlier deploy is no longer kept: choose one with `perigee rollback JOB --to NUMBER`"}
 	case back == nil:
 		return Return{Obstacle: "no earlier deploy has succeeded"}
 	case slices.ContainsFunc(deploys, isDefaultTarget):
 		return Return{To: job.RollbackTo} // which may be a bounce of it, or reverse a deploy in progress
 	}
 	return Return{To: back.Number}
-}
-
-// until returns a deploy and the older ones, the newest first, without the restarts of a fleet's specs. Other restarts
-// stay, since a job may keep a bounce in place of the deploy that has brought its spec.
-func until(last api.Deploy, deploys []api.Deploy, isOwn func(api.Deploy) bool) []api.Deploy {
-	return slices.DeleteFunc(sortedNewestFirst(deploys), func(d api.Deploy) bool {
-		hasBroughtSpec := func(o api.Deploy) bool { return isOwn(o) && o.Number < d.Number && o.Digest == d.Digest }
-		return d.Number > last.Number || isRestart(d) && slices.ContainsFunc(deploys, hasBroughtSpec)
-	})
 }
 
 // hasReturnedTo reports whether a change has only rolled a job back to a deploy's spec.

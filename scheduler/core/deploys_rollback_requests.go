@@ -117,8 +117,8 @@ func (ds *deploys) startRedeployment(
 	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
 	d.rec.Kind, d.rec.Of, d.rec.Origin = again.kind, source.rec.Number, again.origin
 	d.rec.Secrets = again.secrets.Pins()
-	undoesInPlace := again.kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && j.target().rec.IsInPlace() &&
-		ds.needsNoNewTasks(j, d, source.class.unit)
+	changesSpec := again.kind == record.DeployKind_DEPLOY_KIND_ROLLBACK && d.rec.Digest != j.target().rec.Digest
+	undoesInPlace := changesSpec && ds.needsNoNewTasks(j, d, source.class.unit)
 	if undoesInPlace || again.isRepeat && j.canKeepTasksFor(d) {
 		ds.keepTasksFor(j, d)
 		rec.SkipsStandby = true
