@@ -147,7 +147,6 @@ func (t *task) keepEndpointFilesCurrent() {
 			err := e.replaceChanged()
 			e.problems.Note("replace a file", err, writeGrace)
 			releaseGarbage()
-			t.releaseIdleMemory()
 			return err
 		})
 	})

@@ -122,11 +122,33 @@ func TestEndpointFiles_DoNotSignalAProcessThatWouldDie(t *testing.T) {
 			s := newEndpointServer(t)
 			r := start(t, withPeers("touch up; "+command, &api.Reload{Signal: "SIGHUP"}), withSchedulers(s.URL))
 			s.send("a\n")
-			r.eventually("the refusal", func() bool { return contains(r.stderr.String(), "does not handle SIGHUP") })
+			waiting := r.awaitMatch("the refusal", func(s status) bool { return s.report.ReadyCheck != "" })
+			require.Contains(t, waiting.report.ReadyCheck, "does not handle SIGHUP")
+			require.Nil(t, waiting.Healthy)
 			s.send("b\n")
 			r.awaitFile("peers", "b\n")
 			r.agent.kill("task-1", -1)
 			r.await("KILLED")
+		})
+	}
+}
+
+func TestEndpointFiles_SignalTheProgramAndNoStepBeforeIt(t *testing.T) {
+	t.Parallel()
+	const setup = `echo 'trap "touch hit; exit 1" HUP; sleep 2 & wait' > migrate
+		echo 'trap "cp peers seen" HUP; while :; do sleep 1000 & wait; done' > serve`
+	for _, command := range []string{"sh migrate; exec sh serve", "sh serve 2>&1 | cat", "timeout 900 sh serve"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			s, d := newEndpointServer(t), withPeers(command, &api.Reload{Signal: "SIGHUP"})
+			d.Spec.Setup = []string{setup}
+			d.Spec.Health, d.Spec.Ready = nil, &api.Ready{After: new(api.Duration(0))}
+			r := start(t, d, withSchedulers(s.URL))
+			s.send("a\n")
+			r.await("RUNNING")
+			s.send("b\n")
+			r.awaitFile("seen", "b\n")
+			require.NoFileExists(t, filepath.Join(r.sandbox, "hit"))
 		})
 	}
 }

@@ -23,6 +23,7 @@ type mainChecks struct {
 	isDecided bool       // some check has passed, or has failed the task
 
 	awaitsTrial bool          // of the signals of on_change
+	trialWait   string        // why that cannot begin
 	passed      chan struct{} // closed when the checks first allow serving
 }
 
@@ -87,11 +88,14 @@ func (c *mainChecks) trySignals(ctx context.Context, p *process.Process) {
 	case <-ctx.Done():
 		return
 	}
-	if c.t.trySignalsWhenHandled(ctx, p) {
+	update := func(awaitsTrial bool, reason string) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.awaitsTrial = false
+		c.awaitsTrial, c.trialWait = awaitsTrial, reason
 		c.sendLocked()
+	}
+	if c.t.trySignalsWhenHandled(ctx, p, func(reason string) { update(true, reason) }) {
+		update(false, "")
 	}
 }
 
@@ -118,6 +122,10 @@ func (c *mainChecks) sendLocked() {
 		close(c.passed)
 	}
 	if passes && c.awaitsTrial {
+		if c.trialWait != "" { // it is like a readiness check that fails
+			c.t.reportStatus(agent.Status{State: agent.Running},
+				api.Report{Phase: api.PhaseRun, ReadyFailures: 1, ReadyCheck: c.trialWait})
+		}
 		return
 	}
 	s := agent.Status{State: agent.Running, Message: c.health.last.FailReason}

@@ -48,7 +48,8 @@ func (e *endpointFiles) sendSignal(p *process.Process, signal syscall.Signal) er
 }
 
 func unhandledError(signal syscall.Signal) error {
-	return fmt.Errorf("the main process does not handle %s, which would end it", unix.SignalName(signal))
+	return fmt.Errorf("the main process does not handle %s: install a handler, and in a script start the program "+
+		"with exec", unix.SignalName(signal))
 }
 
 // trialSignals returns the signals that the task must survive before it is ready.
@@ -64,17 +65,27 @@ func (t *task) trialSignals() (signals []syscall.Signal) {
 	return signals
 }
 
-// awaitHandlers waits until the main process p catches the signals, as after a script has started the program. It
-// calls onWait with the reason for each wait. Like the functions below, it reports false if the task ends first.
-func (t *task) awaitHandlers(ctx context.Context, p *process.Process, onWait func(error)) bool {
-	signals := t.trialSignals()
-	for polls := 1; ; polls++ {
+// awaitHandlers waits until the main process p has caught the signals for earliestTrial, as after a script has started
+// the program. It calls onWait with the reason for a wait that lasts. Like the functions below, it reports false if the
+// task ends first.
+func (t *task) awaitHandlers(ctx context.Context, p *process.Process, onWait func(reason string)) bool {
+	signals, began := t.trialSignals(), time.Now()
+	for polls, wasHandled := 1, false; ; polls++ {
 		i := slices.IndexFunc(signals, func(signal syscall.Signal) bool { return !p.Handles(signal) })
-		if i < 0 {
+		pause := handlerPolls.Delay(polls)
+		switch {
+		case i < 0 && wasHandled:
 			return true
+		case i < 0:
+			pause = earliestTrial
+		case onWait != nil && time.Since(began) > slowSetupStep:
+			reason := reloadSubject + ": " + unhandledError(signals[i]).Error()
+			log.Print(reason)
+			onWait(reason)
+			onWait = nil
 		}
-		onWait(unhandledError(signals[i]))
-		if !outlives(ctx, p, handlerPolls.Delay(polls)) {
+		wasHandled = i < 0
+		if !outlives(ctx, p, pause) {
 			return false
 		}
 	}
@@ -96,13 +107,10 @@ func (t *task) trySignals(ctx context.Context, p *process.Process) bool {
 	return true
 }
 
-// trySignalsWhenHandled repeats the trial until the signals have reached a program.
-func (t *task) trySignalsWhenHandled(ctx context.Context, p *process.Process) bool {
-	problems := &t.endpointFiles.problems
-	defer problems.Note(reloadSubject, nil, 0)
+// trySignalsWhenHandled repeats the trial until the signals have reached a program. onWait may be nil.
+func (t *task) trySignalsWhenHandled(ctx context.Context, p *process.Process, onWait func(reason string)) bool {
 	for !t.trySignals(ctx, p) {
-		isHandled := t.awaitHandlers(ctx, p, func(err error) { problems.Note(reloadSubject, err, reloadGrace) })
-		if !isHandled || !outlives(ctx, p, earliestTrial) {
+		if !t.awaitHandlers(ctx, p, onWait) {
 			return false
 		}
 	}
@@ -116,21 +124,15 @@ func (t *task) prepareTrialWithoutChecks(ctx context.Context, p *process.Process
 	if len(t.trialSignals()) == 0 || spec.HasChecks() {
 		return true
 	}
-	hasReported := false
-	reportWait := func(err error) {
-		if !hasReported && time.Since(t.startedAt) > slowSetupStep {
-			hasReported = true
-			t.report(agent.Starting, api.Report{Phase: api.PhasePrepare}, reloadSubject+": "+err.Error())
-		}
-	}
+	reportWait := func(reason string) { t.report(agent.Starting, api.Report{Phase: api.PhasePrepare}, reason) }
 	if !t.awaitHandlers(ctx, p, reportWait) {
 		return false
 	}
 	readyAfter := spec.Ready.After.Std()
-	trialAt := max(readyAfter, earliestTrial)
+	trialAt := max(readyAfter-earliestTrial, 0)
 	start(func() {
 		if outlives(ctx, p, trialAt) {
-			t.trySignalsWhenHandled(ctx, p)
+			t.trySignalsWhenHandled(ctx, p, nil)
 		}
 	})
 	return outlives(ctx, p, trialAt+trialTime-readyAfter)
@@ -162,8 +164,8 @@ func (t *task) blameSignal(o outcome) outcome {
 	}
 	if last := t.endpointFiles.lastSignal.Load(); last != nil && time.Since(last.at) < period {
 		o.state = agent.Failed
-		o.message += ", following the " + unix.SignalName(last.signal) + " of on_change: let the program handle that " +
-			"signal before it is ready, or reload it with a command"
+		o.message += ", following the " + unix.SignalName(last.signal) + " of on_change. If that has ended it, let the " +
+			"program handle the signal before it is ready, or reload it with a command"
 	}
 	return o
 }

@@ -128,9 +128,11 @@ type signalHandling struct {
 	name     string // of its program
 	isShell  bool
 	isScript bool // it is a shell that runs a file, not a command line
-	catches  bool // it has a handler
-	ignores  bool
-	mayAwait bool // it seems to use signalfd(2) or sigwait(3), as init programs such as tini do
+	// isSequence means that it is a shell that may run one command after another.
+	isSequence bool
+	catches    bool // it has a handler
+	ignores    bool
+	mayAwait   bool // it seems to use signalfd(2) or sigwait(3), as init programs such as tini do
 }
 
 func readSignalHandling(pid int, s syscall.Signal) signalHandling {
@@ -141,12 +143,14 @@ func readSignalHandling(pid int, s syscall.Signal) signalHandling {
 	status, args := read("status"), strings.Split(string(read("cmdline")), "\x00")
 	inMask := func(name string) bool { return isInMask(status, name, s) }
 	isShell := slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "zsh"}, path.Base(args[0]))
+	isLine := len(args) > 2 && args[1] == "-c"
 	return signalHandling{
-		name:     path.Base(args[0]),
-		isShell:  isShell,
-		isScript: isShell && len(args) > 1 && args[1] != "-c",
-		catches:  inMask("SigCgt"),
-		ignores:  inMask("SigIgn"),
+		isSequence: isShell && (!isLine || isSequence(args[2])),
+		name:       path.Base(args[0]),
+		isShell:    isShell,
+		isScript:   isShell && len(args) > 1 && args[1] != "-c",
+		catches:    inMask("SigCgt"),
+		ignores:    inMask("SigIgn"),
 		// The kernel unblocks signals for as long as a thread waits for them.
 		mayAwait: inMask("SigBlk") || bytes.Contains(read("wchan"), []byte("sigtimedwait")),
 	}
