@@ -89,7 +89,8 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 
 // hasReturnedTo reports whether a change has only rolled a job back to a deploy's spec.
 func hasReturnedTo(change, d api.Deploy) bool {
-	return change.Kind == api.DeployOfRollback && change.State == api.DeploySucceeded && change.Digest == d.Digest
+	isReturn := change.Kind == api.DeployOfRollback || isRestart(change) // which stands for one that is not kept
+	return isReturn && change.State == api.DeploySucceeded && change.Digest == d.Digest
 }
 
 // lastWorking returns the deploy whose spec a job had last among some, the newest first, and that has not failed. It
