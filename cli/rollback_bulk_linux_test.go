@@ -84,31 +84,6 @@ func TestRollback_UndoesFleetsOneAfterTheOther(t *testing.T) {
 	})
 }
 
-// A job with many deploys keeps only the newest one of each spec.
-func TestRollback_UndoesAFleetAfterManyBounces(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		w := begin(t)
-		const job = "shop/test/w00"
-		deployAndBounce := func(version string) (fleet string) {
-			w.must("deploy", "--independent", w.fleetDir(copies(1, fleetWorker+version)))
-			fleet = w.job(job).LatestDeploy.Fleet
-			for range 14 {
-				w.must("bounce", job)
-			}
-			return fleet
-		}
-		w.must("deploy", w.jobFile("w00", fleetWorker+"env: {V: ancient}\n"))
-		w.must("deploy", w.jobFile("w00", fleetWorker))
-		w.must("bounce", job)
-		second, third := deployAndBounce(secondVersion), deployAndBounce(fixedVersion)
-
-		w.must("rollback", "shop/*/*", "--yes", "--fleet", third)
-		require.Equal(t, "second", w.job(job).Spec.Env["V"])
-		w.must("rollback", "shop/*/*", "--yes", "--fleet", second)
-		require.Empty(t, w.job(job).Spec.Env)
-	})
-}
-
 func TestRollback_OfAFleetNamesTheCountsThatStay(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t)
@@ -165,11 +140,16 @@ func TestFleet_KeepsAHotfixOfWhichOnlyABounceIsLeft(t *testing.T) {
 	})
 }
 
-func TestRollback_OfAFleetReturnsToASpecThatWasRepeatedSince(t *testing.T) {
+// A job with many deploys drops those whose spec a bounce or a later deploy repeats.
+func TestRollback_UndoesFleetsWhoseSpecsWereRepeatedSince(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := begin(t)
 		deploy := w.withLongHistory()
-		fleets := []string{deploy("b"), deploy("v10", "--again"), deploy("c")}
+		var fleets []string
+		for _, version := range []string{"b", "v10", "c"} {
+			w.must("bounce", "shop/test/w00")
+			fleets = append(fleets, deploy(version, "--again"))
+		}
 		for i, want := range slices.Backward([]string{"v10", "b", "v10"}) {
 			w.must("rollback", "shop/*/*", "--yes", "--fleet", fleets[i])
 			require.Equal(t, want, w.job("shop/test/w00").Spec.Env["V"])
