@@ -196,7 +196,7 @@ func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
 	}
 	isUnderWay := s.isUnderWay(p)
 	f.IsUnderWay = f.IsUnderWay || isUnderWay
-	if isUnderWay && job != nil && job.LatestDeploy != nil && job.LatestDeploy.State == api.DeployInProgress {
+	if job != nil && isDeployingSpec(job, p.Digest) {
 		f.continuedFleet = cmp.Or(job.LatestDeploy.Fleet, f.continuedFleet)
 	}
 	hadSpec := p.Action == api.PlanNone && job != nil && job.IntentRevision == p.IntentRevision
@@ -205,6 +205,11 @@ func (s *fleetStart) addJob(f *fleetFile, p *api.Plan) {
 	if !hadSpec || isUnderWay || f.IsBroken || job.State == "removing" {
 		f.State = fleet.NotStarted
 	}
+}
+
+func isDeployingSpec(job *api.Job, digest string) bool {
+	d := job.LatestDeploy
+	return d != nil && d.State == api.DeployInProgress && d.Digest == digest
 }
 
 // startRevision returns the intent revision that a job had at the start. job is nil if it did not exist.
