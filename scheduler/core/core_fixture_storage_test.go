@@ -19,6 +19,7 @@ const gibi = 1024_000
 // storageCluster is a cluster with reservations. Each agent has 100 GiB of root disk, and mount disks of 200 and 400.
 type storageCluster struct {
 	*cluster
+	static   placement.Amounts // what an operator has reserved on each agent
 	hosts    map[*clusterAgent]string
 	reserved map[*clusterAgent][]placement.LabeledReservation
 	inUse    map[string]Launch // by volume
@@ -64,7 +65,8 @@ func (c *storageCluster) run(seconds int) {
 }
 
 func (c *storageCluster) describe(a *clusterAgent) placement.Agent {
-	s := &placement.Storage{Reserved: slices.Clone(c.reserved[a]), Mounts: slices.Clone(mountDisks)}
+	s := &placement.Storage{Reserved: slices.Clone(c.reserved[a]), Mounts: slices.Clone(mountDisks),
+		Unreservable: c.static}
 	for _, r := range s.Reserved {
 		s.Mounts = slices.DeleteFunc(s.Mounts, func(m placement.Mount) bool { return m.Root == r.Mount })
 	}
@@ -82,6 +84,7 @@ func (c *storageCluster) reoffer(a *clusterAgent) {
 	}
 	d := c.describe(a)
 	free := d.Total.Minus(placement.Amounts{CPUs: a.used})
+	d.Storage.Unreservable = c.static.Above(d.Total.Minus(free)) // tasks take it first
 	for i := range d.Storage.Reserved {
 		r := &d.Storage.Reserved[i]
 		if free = free.Minus(r.Spare); r.Mount == "" {

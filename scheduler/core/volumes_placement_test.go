@@ -88,6 +88,19 @@ func TestReservations_PreemptToBeCreatedAndToGrow(t *testing.T) {
 	require.Empty(t, c.ready("lab/devel/large"))
 }
 
+func TestReservations_PreemptNothingWhereStaticReservationsLeaveNoRoom(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.static = placement.Amounts{CPUs: 12_000}
+	c.must(c.service("lab/devel/large", 11, onFirst))
+	c.run(5)
+	before := c.ready("lab/devel/large")[0].Id
+	c.must(c.service(database, 8, withData, onFirst))
+	c.run(200)
+	require.Empty(t, c.ready(database))
+	require.Len(t, c.ready("lab/devel/large"), 1)
+	require.Equal(t, before, c.ready("lab/devel/large")[0].Id)
+}
+
 func TestReservations_PreemptWhereTheSpreadNeedsIt(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service("lab/devel/large", 15, onFirst))

@@ -164,7 +164,7 @@ func (cl *Class) reservationProblem(a *agent) string {
 		return "has too few free mount disks that are large enough"
 	case cl.Budget != nil && cl.Budget.Affords(cl.Budget.Reserved, excess) == 0:
 		return "has only mount disks that exceed the quota of " + cl.Budget.Of
-	case a.free.covers(cl.need) && !a.reservable().covers(cl.need):
+	case a.lacksUnreserved(cl.need):
 		return "has too few resources without a static reservation"
 	}
 	return ""

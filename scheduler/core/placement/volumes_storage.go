@@ -91,6 +91,14 @@ func (a *agent) reservable() Amounts {
 	return free
 }
 
+// lacksUnreserved reports whether an agent has a need only with what an operator has reserved: in its offers, or even
+// when it is empty, so that no preemption would help.
+func (a *agent) lacksUnreserved(need Amounts) bool {
+	listed := a.storage.listed
+	isTooSmall := listed != nil && a.total.covers(need) && !a.total.Above(listed.Unreservable).covers(need)
+	return isTooSmall || a.free.covers(need) && !a.reservable().covers(need)
+}
+
 // IsDeactivated reports whether an operator has deactivated a connected agent in Mesos.
 func (p *Placer) IsDeactivated(agent string) bool {
 	a := p.agents[agent]
