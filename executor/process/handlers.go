@@ -49,8 +49,11 @@ func handlersBelow(pid int, signal syscall.Signal, procs []procStat) (pids []int
 	return pids
 }
 
+// commandSeparators make a shell run one command after another.
+var commandSeparators = []string{";", "\n", "&&", "||"}
+
 // isSequence reports whether a line for a shell may have more than one command or pipeline.
 func isSequence(line string) bool {
 	line = strings.TrimSpace(strings.ReplaceAll(line, "\\\n", ""))
-	return strings.ContainsAny(line, ";\n") || strings.Contains(line, "&&") || strings.Contains(line, "||")
+	return slices.ContainsFunc(commandSeparators, func(separator string) bool { return strings.Contains(line, separator) })
 }
