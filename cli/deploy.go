@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/cli/await"
 	"github.com/perigee-sched/perigee/cli/confirm"
 	"github.com/perigee-sched/perigee/cli/exit"
+	"github.com/perigee-sched/perigee/cli/fleet"
 	"github.com/perigee-sched/perigee/cli/recall"
 	"github.com/perigee-sched/perigee/config"
 )
@@ -284,7 +285,7 @@ func followStarted(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	const started = "Deploy NUMBER of JOB has started: `perigee deploy show JOB NUMBER --watch` follows it."
 	finished := w.State.Over()
 	switch {
-	case w.Scaling != nil && (finished || isRestart(&w.Deploy)):
+	case w.Scaling != nil && (finished || fleet.IsRestart(w.Deploy)):
 		return followScaling(ctx, o, c, w, f)
 	case finished && !w.Changed && w.State != api.DeploySuperseded:
 		return reportUnchanged(o, w)
@@ -351,9 +352,4 @@ func watchAbortedError(ctx context.Context, o *output, err error, subject, hint 
 		return context.Canceled
 	}
 	return err
-}
-
-// isRestart reports whether a deploy brings no new spec.
-func isRestart(d *api.Deploy) bool {
-	return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
 }

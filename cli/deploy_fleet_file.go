@@ -61,7 +61,7 @@ func isPassingObstacle(d *api.Deploy) bool {
 	if d == nil || d.AsOutcome().State.Over() || isOfPausedJob(d) {
 		return false
 	}
-	return isRestart(d) || d.State == api.DeployRollingBack
+	return fleet.IsRestart(*d) || d.State == api.DeployRollingBack
 }
 
 func isOfPausedJob(d *api.Deploy) bool { return d.Rollout != nil && isHeldByJob(d.Rollout) }

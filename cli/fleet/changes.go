@@ -39,7 +39,7 @@ func ChangeSince(digest string, job *api.Job, deploys []api.Deploy, group *api.D
 func withoutRestarts(deploys []api.Deploy) (newestFirst []api.Deploy) {
 	hasOrigin := map[string]bool{} // by digest, since the last success of another spec
 	for _, d := range slices.Backward(sortedNewestFirst(deploys)) {
-		if !isRestart(d) || !hasOrigin[d.Digest] {
+		if !IsRestart(d) || !hasOrigin[d.Digest] {
 			newestFirst = append(newestFirst, d)
 		}
 		if d.State == api.DeploySucceeded {
@@ -55,7 +55,8 @@ func sortedNewestFirst(deploys []api.Deploy) []api.Deploy {
 	return slices.SortedFunc(slices.Values(deploys), func(a, b api.Deploy) int { return cmp.Compare(b.Number, a.Number) })
 }
 
-func isRestart(d api.Deploy) bool {
+// IsRestart reports whether a deploy brings no new spec.
+func IsRestart(d api.Deploy) bool {
 	return d.Kind == api.DeployOfBounce || d.Kind == api.DeployOfSecret
 }
 

@@ -89,7 +89,7 @@ func Undo(ids []string, job *api.Job, deploys []api.Deploy) Return {
 
 // hasReturnedTo reports whether a change has only rolled a job back to a deploy's spec.
 func hasReturnedTo(change, d api.Deploy) bool {
-	isReturn := change.Kind == api.DeployOfRollback || isRestart(change) // which stands for one that is not kept
+	isReturn := change.Kind == api.DeployOfRollback || IsRestart(change) // which stands for one that is not kept
 	return isReturn && change.State == api.DeploySucceeded && change.Digest == d.Digest
 }
 
